@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hare_seaorm::__private::{correct_topic, has_subscriptions, require_table, retry_and_probe};
-use hare_seaorm::admin::{Cleanup, OutboxAdmin, TopicPause};
+use hare_seaorm::admin::{Cleanup, Counts, OutboxAdmin, TopicPause};
 use hare_seaorm::outbox::Cancellation;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
@@ -24,7 +24,7 @@ use crate::errors::{BoxError, error_chain};
 use crate::json::RetryLine;
 use crate::operator::default_operator;
 use crate::outages::describe_retry;
-use crate::outcome::Outcome;
+use crate::outcome::{CommandResult, Outcome, unsuccessful};
 use crate::output::{CleanupCounts, Output};
 use crate::progress::{counting_bar, spinner, with_progress};
 use crate::replay::replay;
@@ -32,10 +32,10 @@ use crate::resend::resend;
 use crate::retrying::{check_all_dead_lettered, explain_retry_by_id, suggest_dead_lettering};
 use crate::serve::serve;
 use crate::sql::print_sql;
-use crate::subscriptions;
+use crate::subscriptions::Subscriptions;
 use crate::terminal::{confirm_deletion, write_stderr};
 use crate::text::{
-    describe_pause, format_duration, format_time, pluralize, resume_command, sanitize,
+    counted, describe_pause, format_duration, format_time, pluralize, resume_command, sanitize,
     sanitize_error,
 };
 use crate::topics::unknown_topic_warning;
@@ -43,14 +43,6 @@ use crate::urls::{driver_url, explain_failure};
 
 /// How long `tail` sleeps after a query that found no new events.
 const TAIL_POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The result of prompting the user before dead letters are deleted.
-enum Confirmation {
-    Confirmed,
-    Declined,
-    /// There are no dead letters, so no prompt was shown.
-    NothingToDelete,
-}
 
 /// The connection and the global options, which all commands share.
 struct Session {
@@ -63,7 +55,7 @@ struct Session {
 }
 
 /// Runs the command. Every command except `sql` connects to the database.
-pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
+pub(crate) async fn run(arguments: Arguments) -> CommandResult {
     if arguments.subscription.is_some()
         && let Some(problem) = arguments.command.subscription_problem()
     {
@@ -74,13 +66,13 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
     {
         return Err(explain_retry_by_id(ids, arguments.subscription.as_deref()).into());
     }
+    let mut output = Output {
+        json: arguments.json,
+        table: arguments.table,
+        is_audit_log: false,
+        is_stdout_closed: Cell::new(false),
+    };
     if let Command::Sql(options) = &arguments.command {
-        let output = Output {
-            json: arguments.json,
-            table: arguments.table,
-            is_audit_log: false,
-            is_stdout_closed: Cell::new(false),
-        };
         return print_sql(&output, options).await;
     }
     let url = arguments
@@ -94,19 +86,13 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome, BoxError> {
     }
     crate::warnings::install(&arguments.command)?;
     let db = connect(&url).await?;
-    let is_audit_log = OutboxAdmin::new(db.clone())
-        .table(&arguments.table)
-        .is_audit_log();
+    let admin = OutboxAdmin::new(db.clone()).table(&output.table);
+    output.is_audit_log = admin.is_audit_log();
     let session = Session {
         db,
         operator: arguments.operator.unwrap_or_else(default_operator),
         subscription: arguments.subscription,
-        output: Output {
-            json: arguments.json,
-            table: arguments.table,
-            is_audit_log,
-            is_stdout_closed: Cell::new(false),
-        },
+        output,
     };
     let result = session.run(arguments.command).await;
     // If the table is missing or is not an outbox, report that problem instead of the command's
@@ -146,15 +132,9 @@ async fn connect(url: &str) -> Result<DatabaseConnection, BoxError> {
         .acquire_timeout(Duration::from_secs(10))
         .sqlx_logging(false);
     Database::connect(options).await.map_err(|error| {
-        let cause = format!(
-            "{}\nhint: check the URL and that the server is reachable",
-            error_chain(&error)
-        );
-        format!(
-            "cannot connect to the database: {}",
-            explain_failure(url, &cause)
-        )
-        .into()
+        let hint = "hint: check the URL and that the server is reachable";
+        let cause = explain_failure(url, &format!("{}\n{hint}", error_chain(&error)));
+        format!("cannot connect to the database: {cause}").into()
     })
 }
 
@@ -166,19 +146,13 @@ impl Session {
             .operator(&self.operator)
     }
 
-    /// Returns a handle for the patterns in `topics`, or for all topics if `topics` is empty.
-    fn admin_for_topics(&self, topics: &[String]) -> OutboxAdmin {
-        if topics.is_empty() {
-            self.admin()
-        } else {
-            self.admin().topics(topics)
-        }
-    }
-
-    /// Like [`admin_for_topics`](Self::admin_for_topics), but restricted to the subscription if the
-    /// user has selected one.
+    /// Returns a handle for the patterns in `topics`, or for all topics if `topics` is empty. It is
+    /// restricted to the subscription if the user has selected one.
     async fn selected(&self, topics: &[String]) -> Result<OutboxAdmin, Error> {
-        let admin = self.admin_for_topics(topics);
+        let mut admin = self.admin();
+        if !topics.is_empty() {
+            admin = admin.topics(topics);
+        }
         match &self.subscription {
             Some(name) => admin.subscription(name).await,
             None => Ok(admin),
@@ -224,13 +198,8 @@ impl Session {
     }
 
     /// Dispatches `command` to the method that implements it.
-    async fn run(&self, command: Command) -> Result<Outcome, BoxError> {
+    async fn run(&self, command: Command) -> CommandResult {
         match command {
-            Command::Status { by_topic, filter }
-                if self.output.is_audit_log && self.subscription.is_none() =>
-            {
-                self.audit_log_status(&filter.topics, by_topic).await
-            }
             Command::Status { by_topic, filter } => self.status(&filter.topics, by_topic).await,
             Command::Show { id } => self.show(id).await,
             Command::Tail {
@@ -252,7 +221,10 @@ impl Session {
                 duration,
             } => self.pause(topic, reason, duration).await,
             Command::Resume { topic } => self.resume(&topic).await,
-            Command::Paused => self.list_pauses().await,
+            Command::Paused => {
+                self.output.print_pauses(&self.pauses().await?)?;
+                Ok(Outcome::Success)
+            }
             Command::Retrying(RetryingCommand::List(page)) => self.list_retrying(&page).await,
             Command::Retrying(RetryingCommand::DeadLetter { selection }) => {
                 self.dead_letter_retrying(&selection).await
@@ -266,9 +238,8 @@ impl Session {
                 self.delete_dead_letters(&selection, yes).await
             }
             Command::Subscriptions(command) => {
-                let run = async |admin: OutboxAdmin| {
-                    subscriptions::run(&admin, &self.output, &command).await
-                };
+                let output = &self.output;
+                let run = async |admin| Subscriptions { admin, output }.run(&command).await;
                 self.with_wakeup(&[], run).await
             }
             Command::Cleanup {
@@ -289,38 +260,33 @@ impl Session {
         }
     }
 
-    /// Prints the backlog. The text output also lists the active pauses.
-    async fn status(&self, topics: &[String], by_topic: bool) -> Result<Outcome, BoxError> {
-        let status = self.selected(topics).await?.status().await?;
-        self.output.print_status(&status, by_topic)?;
-        if !self.output.json {
-            for pause in self.pauses().await? {
-                self.output
-                    .print_line(&format!("Paused: {}", describe_pause(&pause)))?;
+    /// Prints the backlog, or the number of changes that an audit log has recorded. The text output
+    /// of a backlog also lists the active pauses.
+    async fn status(&self, topics: &[String], by_topic: bool) -> CommandResult {
+        let admin = self.selected(topics).await?;
+        let is_empty = if self.output.is_audit_log && self.subscription.is_none() {
+            let status = admin.audit_log_status().await?;
+            self.output.print_audit_log_status(&status, by_topic)?;
+            status.topics.is_empty()
+        } else {
+            let status = admin.status().await?;
+            self.output.print_status(&status, by_topic)?;
+            if !self.output.json {
+                for pause in self.pauses().await? {
+                    self.output
+                        .print_line(&format!("Paused: {}", describe_pause(&pause)))?;
+                }
             }
-        }
-        if status.topics.is_empty() {
-            self.warn_about_unknown_topics(topics).await;
-        }
-        Ok(Outcome::Success)
-    }
-
-    /// Prints the number of changes that an audit log has recorded.
-    async fn audit_log_status(
-        &self,
-        topics: &[String],
-        by_topic: bool,
-    ) -> Result<Outcome, BoxError> {
-        let status = self.admin_for_topics(topics).audit_log_status().await?;
-        self.output.print_audit_log_status(&status, by_topic)?;
-        if status.topics.is_empty() {
+            status.topics.is_empty()
+        };
+        if is_empty {
             self.warn_about_unknown_topics(topics).await;
         }
         Ok(Outcome::Success)
     }
 
     /// Prints an event and the reason why it has not been delivered.
-    async fn show(&self, id: Uuid) -> Result<Outcome, BoxError> {
+    async fn show(&self, id: Uuid) -> CommandResult {
         let Some(shown) = self.selected(&[]).await?.show(id).await? else {
             write_stderr(&match &self.subscription {
                 Some(name) => format!(
@@ -344,8 +310,8 @@ impl Session {
         lines: u64,
         no_follow: bool,
         with_payload: bool,
-    ) -> Result<Outcome, BoxError> {
-        let admin = self.admin_for_topics(topics);
+    ) -> CommandResult {
+        let admin = self.selected(topics).await?;
         let mut tail = admin.tail(lines);
         if with_payload {
             tail = tail.with_payload();
@@ -376,7 +342,7 @@ impl Session {
     }
 
     /// Skips the backoff of the events that are waiting for a retry, and has relays probe.
-    async fn retry(&self, topics: &[String]) -> Result<Outcome, BoxError> {
+    async fn retry(&self, topics: &[String]) -> CommandResult {
         // After the retry, a relay may already have delivered the events that show an outage.
         let mut outages = self.selected(&[]).await?.outages().await?;
         let retry = async |admin: OutboxAdmin| retry_and_probe(&admin).await;
@@ -396,7 +362,7 @@ impl Session {
     }
 
     /// Sends delivered events to a broker again, and prints how many were sent and skipped.
-    async fn replay(&self, options: &ReplayOptions) -> Result<Outcome, BoxError> {
+    async fn replay(&self, options: &ReplayOptions) -> CommandResult {
         let topics = &options.filter.topics;
         if !options.another_receiver {
             // A replay of the outbox table would not wait for the subscriptions' in-flight events.
@@ -409,7 +375,7 @@ impl Session {
             );
         }
         let counts = replay(&self.selected(topics).await?, options).await?;
-        self.output.print_replay_counts(&counts)?;
+        self.output.print_either(&counts, &counts.summary())?;
         if counts.replayed + counts.skipped == 0 {
             self.warn_about_unknown_topics(topics).await;
         }
@@ -423,7 +389,7 @@ impl Session {
         topic: String,
         reason: Option<String>,
         duration: Option<Duration>,
-    ) -> Result<Outcome, BoxError> {
+    ) -> CommandResult {
         let admin = self.selected(&[]).await?;
         let mut pause = admin.pause(&topic);
         if let Some(reason) = reason {
@@ -459,33 +425,33 @@ impl Session {
     }
 
     /// Cancels a scheduled event. Fails unless it has done so.
-    async fn cancel(&self, key: &str) -> Result<Outcome, BoxError> {
+    async fn cancel(&self, key: &str) -> CommandResult {
         let result = self
             .with_wakeup(&[], async |admin| admin.cancel_scheduled(key).await)
             .await?;
         let name = sanitize(key);
-        let problem = match result {
+        Ok(match result {
             Cancellation::Cancelled => {
                 let message = format!("Cancelled the event with the schedule key `{name}`");
                 self.output.print_result("cancelled", key, &message)?;
-                return Ok(Outcome::Success);
+                Outcome::Success
             }
-            Cancellation::NotFound => format!(
-                "no event has the schedule key `{name}`\n\
-                 hint: the event may already have been cancelled, or delivered and deleted"
+            Cancellation::NotFound => unsuccessful(
+                &format!("no event has the schedule key `{name}`"),
+                "the event may already have been cancelled, or delivered and deleted",
             ),
-            Cancellation::TooLate => format!(
-                "too late to cancel `{name}`: a relay may have sent its event or an earlier one\n\
-                 hint: if it keeps failing, use `hare-outbox retrying dead-letter`"
+            Cancellation::TooLate => unsuccessful(
+                &format!(
+                    "too late to cancel `{name}`: a relay may have sent its event or an earlier one"
+                ),
+                "if it keeps failing, use `hare-outbox retrying dead-letter`",
             ),
-        };
-        write_stderr(&format!("error: {problem}\n"));
-        Ok(Outcome::Unsuccessful)
+        })
     }
 
     /// Ends the pauses of exactly `topic`. If there is no such pause, prints an error and suggests
     /// a paused pattern that covers or resembles `topic`.
-    async fn resume(&self, topic: &str) -> Result<Outcome, BoxError> {
+    async fn resume(&self, topic: &str) -> CommandResult {
         let was_paused = self
             .with_wakeup(&[], async |admin| admin.resume(topic).await)
             .await?;
@@ -497,12 +463,10 @@ impl Session {
             warn_if_still_paused(topic, pauses.iter());
             return Ok(Outcome::Success);
         }
-        let resumable = pauses.iter().filter(|pause| !pause.is_replay);
+        let mut resumable = pauses.iter().filter(|pause| !pause.is_replay);
         let similar = correct_topic(topic, resumable.clone().map(|pause| pause.topic.clone()));
         let covering = resumable.clone().find(|pause| pause.includes(topic));
-        let similar = resumable
-            .clone()
-            .find(|pause| Some(&pause.topic) == similar.as_ref());
+        let similar = resumable.find(|pause| Some(&pause.topic) == similar.as_ref());
         let hint = match covering.or(similar) {
             Some(pause) if pause.subscription == self.subscription => {
                 format!("did you mean `{}`?", sanitize(&pause.topic))
@@ -513,8 +477,7 @@ impl Session {
             }
             None => "`hare-outbox paused` lists the paused topics".to_owned(),
         };
-        write_stderr(&format!("error: no pause found for {name}\nhint: {hint}\n"));
-        Ok(Outcome::Unsuccessful)
+        Ok(unsuccessful(&format!("no pause found for {name}"), &hint))
     }
 
     /// Returns `topic` in backticks, followed by the selected subscription.
@@ -530,40 +493,26 @@ impl Session {
         self.selected(&[]).await?.pauses().await
     }
 
-    async fn list_pauses(&self) -> Result<Outcome, BoxError> {
-        let pauses = self.pauses().await?;
-        if pauses.is_empty() && !self.output.json {
-            write_stderr("No topics are paused\n");
-        } else {
-            self.output.print_pauses(&pauses)?;
-        }
-        Ok(Outcome::Success)
-    }
-
     /// Prints a page of the retrying events.
-    async fn list_retrying(&self, page: &PageOptions) -> Result<Outcome, BoxError> {
+    async fn list_retrying(&self, page: &PageOptions) -> CommandResult {
         let admin = self.selected(&page.filter.topics).await?;
         let all = DeadLetterFilter::all();
         let events = admin.retrying().list(&all, page.limit, page.after).await?;
-        if events.is_empty() && !self.output.json {
-            write_stderr("No retrying events found\n");
-        } else {
-            self.output.print_retrying(&events)?;
-        }
+        self.output.print_retrying(&events)?;
         let sequences = Vec::from_iter(events.iter().map(|event| event.sequence));
         self.explain_page(page, "retrying events", &sequences).await;
         Ok(Outcome::Success)
     }
 
     /// Turns the selected retrying events into dead letters.
-    async fn dead_letter_retrying(&self, selection: &EventSelection) -> Result<Outcome, BoxError> {
+    async fn dead_letter_retrying(&self, selection: &EventSelection) -> CommandResult {
         // An event that can never succeed in one subscription may still succeed in another.
         self.require_selection("retrying dead-letter").await?;
         let admin = self.selected(&selection.topics).await?;
         let filter = selection.id_filter();
         let bar = spinner("Turning retrying events into dead letters");
         let count = with_progress(&bar, admin.retrying().dead_letter(&filter)).await?;
-        let message = format!("Dead-lettered {}", pluralize(count, "event", "events"));
+        let message = format!("Dead-lettered {}", counted(count, "event"));
         self.output.print_result("dead_lettered", count, &message)?;
         if count == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
@@ -577,17 +526,11 @@ impl Session {
     }
 
     /// Prints a page of the dead letters.
-    async fn list_dead_letters(&self, page: &PageOptions) -> Result<Outcome, BoxError> {
+    async fn list_dead_letters(&self, page: &PageOptions) -> CommandResult {
         let admin = self.selected(&page.filter.topics).await?;
-        let dead_letters = admin
-            .dead_letters()
-            .list(&DeadLetterFilter::all(), page.limit, page.after)
-            .await?;
-        if dead_letters.is_empty() && !self.output.json {
-            write_stderr("No dead letters found\n");
-        } else {
-            self.output.print_dead_letters(&dead_letters)?;
-        }
+        let (dead, all) = (admin.dead_letters(), DeadLetterFilter::all());
+        let dead_letters = dead.list(&all, page.limit, page.after).await?;
+        self.output.print_dead_letters(&dead_letters)?;
         let sequences = Vec::from_iter(dead_letters.iter().map(|event| event.sequence));
         self.explain_page(page, "dead letters", &sequences).await;
         Ok(Outcome::Success)
@@ -606,11 +549,10 @@ impl Session {
         }
     }
 
-    async fn show_dead_letter(&self, id: Uuid) -> Result<Outcome, BoxError> {
+    async fn show_dead_letter(&self, id: Uuid) -> CommandResult {
         let found = self.selected(&[]).await?.dead_letters().show(id).await?;
         if found.is_empty() {
-            print_not_a_dead_letter(&id.to_string());
-            return Ok(Outcome::Unsuccessful);
+            return Ok(not_a_dead_letter(&id.to_string()));
         }
         for (index, dead_letter) in found.iter().enumerate() {
             if index > 0 && !self.output.json {
@@ -622,7 +564,7 @@ impl Session {
     }
 
     /// Makes the selected dead letters pending again.
-    async fn retry_dead_letters(&self, selection: &EventSelection) -> Result<Outcome, BoxError> {
+    async fn retry_dead_letters(&self, selection: &EventSelection) -> CommandResult {
         let retry = async |admin: OutboxAdmin| {
             // An event can be a dead letter in several subscriptions, so the total does not show
             // whether each id was found.
@@ -633,12 +575,8 @@ impl Session {
         let bar = spinner("Queueing dead letters for retry");
         let (retried, found) =
             with_progress(&bar, self.with_wakeup(&selection.topics, retry)).await?;
-        let dead_letters = pluralize(retried, "dead letter", "dead letters");
-        self.output.print_result(
-            "retried",
-            retried,
-            &format!("Queued {dead_letters} for retry"),
-        )?;
+        let message = format!("Queued {} for retry", counted(retried, "dead letter"));
+        self.output.print_result("retried", retried, &message)?;
         if retried == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
         }
@@ -651,29 +589,30 @@ impl Session {
         &self,
         selection: &EventSelection,
         skip_prompt: bool,
-    ) -> Result<Outcome, BoxError> {
+    ) -> CommandResult {
         // The subscriptions fail for different reasons, so one deletion must not affect them all.
         self.require_selection("dead delete").await?;
         let admin = self.selected(&selection.topics).await?;
-        let confirmation = if skip_prompt || !selection.ids.is_empty() {
-            Confirmation::Confirmed
-        } else {
-            confirm_dead_letters(&admin).await?
+        let needs_prompt = !skip_prompt && selection.ids.is_empty();
+        let total = match needs_prompt {
+            true => Some(admin.status().await?.total),
+            false => None,
         };
-        let deleted = match confirmation {
-            Confirmation::Declined => return Ok(Outcome::Unsuccessful),
-            // There were no dead letters, so the user saw no prompt. Skip the deletion, which could
+        let deleted = match total {
+            // There are no dead letters, so the user sees no prompt. Skip the deletion, which could
             // remove a dead letter that has appeared since, without confirmation.
-            Confirmation::NothingToDelete => 0,
-            Confirmation::Confirmed => {
+            Some(total) if total.dead_lettered == 0 => 0,
+            Some(total) if !confirm_dead_letters(&admin, total).await? => {
+                return Ok(Outcome::Unsuccessful);
+            }
+            _ => {
                 let filter = selection.id_filter();
                 let bar = spinner("Deleting dead letters");
                 with_progress(&bar, admin.dead_letters().remove(&filter)).await?
             }
         };
-        let dead_letters = pluralize(deleted, "dead letter", "dead letters");
-        self.output
-            .print_result("deleted", deleted, &format!("Deleted {dead_letters}"))?;
+        let message = format!("Deleted {}", counted(deleted, "dead letter"));
+        self.output.print_result("deleted", deleted, &message)?;
         if deleted == 0 {
             self.warn_about_unknown_topics(&selection.topics).await;
         }
@@ -695,7 +634,7 @@ impl Session {
         ages: &CleanupAges,
         dry_run: bool,
         skip_prompt: bool,
-    ) -> Result<Outcome, BoxError> {
+    ) -> CommandResult {
         let admin = self.selected(topics).await?;
         let published = ages.published.map(|age| admin.cleanup_published(age));
         let dead_lettered = ages
@@ -732,7 +671,7 @@ impl Session {
     }
 
     /// Checks that the table is an outbox, and serves the dashboard until the process ends.
-    async fn serve(&self, listen: SocketAddr, allow_changes: bool) -> Result<Outcome, BoxError> {
+    async fn serve(&self, listen: SocketAddr, allow_changes: bool) -> CommandResult {
         require_table(&self.admin()).await?;
         let operator = allow_changes.then(|| self.operator.clone());
         serve(self.db.clone(), self.output.table.clone(), listen, operator).await?;
@@ -740,7 +679,7 @@ impl Session {
     }
 
     /// Checks the table and prints the report. Only problems fail the check, not warnings.
-    async fn check(&self) -> Result<Outcome, BoxError> {
+    async fn check(&self) -> CommandResult {
         let report = self.admin().check().await?;
         self.output.print_report(&report)?;
         if report.problems().is_empty() {
@@ -766,10 +705,7 @@ impl Session {
                     }
                 }
             }
-            Err(error) => write_stderr(&format!(
-                "warning: cannot list the topics: {}\n",
-                sanitize_error(&error_chain(&error))
-            )),
+            Err(error) => warn_cannot_list("topics", &error),
         }
     }
 
@@ -778,13 +714,15 @@ impl Session {
     /// a failed query must not fail the command.
     async fn pauses_for_hints(&self) -> Vec<TopicPause> {
         self.pauses().await.unwrap_or_else(|error| {
-            write_stderr(&format!(
-                "warning: cannot list the pauses: {}\n",
-                sanitize_error(&error_chain(&error))
-            ));
+            warn_cannot_list("pauses", &error);
             Vec::new()
         })
     }
+}
+
+fn warn_cannot_list(noun: &str, error: &Error) {
+    let cause = sanitize_error(&error_chain(error));
+    write_stderr(&format!("warning: cannot list the {noun}: {cause}\n"));
 }
 
 /// Prints a warning for each pause in `pauses` that still covers `pattern`. A pause that covers
@@ -792,10 +730,8 @@ impl Session {
 /// is `mail.*`.
 fn warn_if_still_paused<'a>(pattern: &str, pauses: impl Iterator<Item = &'a TopicPause>) {
     for pause in pauses.filter(|pause| pause.includes(pattern)) {
-        write_stderr(&format!(
-            "warning: another pause still applies: {}\n",
-            describe_pause(pause)
-        ));
+        let pause = describe_pause(pause);
+        write_stderr(&format!("warning: another pause still applies: {pause}\n"));
     }
 }
 
@@ -818,21 +754,17 @@ async fn count_dead_ids(admin: &OutboxAdmin, selection: &EventSelection) -> Resu
 /// error if not. The check always passes if `ids` is empty.
 fn check_all_ids_affected(ids: &[Uuid], affected: u64) -> Outcome {
     let distinct_ids: BTreeSet<_> = ids.iter().collect();
-    if affected >= distinct_ids.len() as u64 {
-        return Outcome::Success;
-    }
     match distinct_ids.first() {
-        Some(id) if distinct_ids.len() == 1 => print_not_a_dead_letter(&id.to_string()),
-        _ => print_not_a_dead_letter("at least one of the events"),
+        _ if affected >= distinct_ids.len() as u64 => Outcome::Success,
+        Some(id) if distinct_ids.len() == 1 => not_a_dead_letter(&id.to_string()),
+        _ => not_a_dead_letter("at least one of the events"),
     }
-    Outcome::Unsuccessful
 }
 
 /// Prints the error that `subject`, such as an event id, is not a dead letter.
-fn print_not_a_dead_letter(subject: &str) {
-    write_stderr(&format!(
-        "error: {subject} is not a dead letter\nhint: `hare-outbox show <ID>` shows an event's status\n"
-    ));
+fn not_a_dead_letter(subject: &str) -> Outcome {
+    let hint = "`hare-outbox show <ID>` shows an event's status";
+    unsuccessful(&format!("{subject} is not a dead letter"), hint)
 }
 
 /// Runs a cleanup with a progress bar of length `expected`, and returns the number of deleted
@@ -843,32 +775,25 @@ async fn run_cleanup(cleanup: Cleanup<'_>, expected: u64) -> Result<u64, BoxErro
         bar.set_position(deleted);
         bar.set_message(format!("Deleted {deleted} of {expected} events"));
     });
-    let deleted = with_progress(&bar, cleanup).await?;
-    Ok(deleted)
+    Ok(with_progress(&bar, cleanup).await?)
 }
 
 /// Prompts the user to confirm the deletion of `admin`'s dead letters. Prompts again if the number
-/// of dead letters has grown while the prompt was waiting.
-async fn confirm_dead_letters(admin: &OutboxAdmin) -> Result<Confirmation, BoxError> {
-    let total = admin.status().await?.total;
+/// of dead letters has grown while the prompt was waiting. `total` has the current counts.
+async fn confirm_dead_letters(admin: &OutboxAdmin, total: Counts) -> Result<bool, BoxError> {
     let mut count = total.dead_lettered;
-    if count == 0 {
-        return Ok(Confirmation::NothingToDelete);
-    }
     if total.held_back > 0 {
         write_stderr(&format!(
             "warning: {} blocked; those behind a deleted dead letter are delivered without it\n",
             pluralize(total.held_back, "event is", "events are")
         ));
     }
-    loop {
-        if !confirm_deletion(&pluralize(count, "dead letter", "dead letters"))? {
-            return Ok(Confirmation::Declined);
-        }
+    while confirm_deletion(&counted(count, "dead letter"))? {
         let current = admin.status().await?.total.dead_lettered;
         if current <= count {
-            return Ok(Confirmation::Confirmed);
+            return Ok(true);
         }
         count = current;
     }
+    Ok(false)
 }

@@ -12,7 +12,7 @@ use crate::outcome::Outcome;
 use crate::output::Output;
 use crate::progress::{counting_bar, spinner, with_progress};
 use crate::terminal::{confirm_deletion, write_stderr};
-use crate::text::{pluralize, sanitize};
+use crate::text::{counted, sanitize};
 
 /// The most topics that one line names.
 const MAX_NAMED: usize = 20;
@@ -25,9 +25,9 @@ pub(crate) async fn run(
 ) -> Result<Outcome, BoxError> {
     let namespaces = Vec::from_iter(options.namespaces.iter().map(String::as_str));
     let fields = Vec::from_iter(options.fields.iter().map(String::as_str));
-    let erase =
-        |on_progress| erase_tenant(admin, &options.tenant, &namespaces, &fields, on_progress);
-    let mut report = with_progress(&spinner("Counting events"), erase(None)).await?;
+    let tenant = &options.tenant;
+    let counting = erase_tenant(admin, tenant, &namespaces, &fields, None);
+    let mut report = with_progress(&spinner("Counting events"), counting).await?;
     let expected = report.outbox_events + report.history_events;
     if expected == 0 && report.is_complete() {
         write_stderr(&format!(
@@ -42,33 +42,23 @@ pub(crate) async fn run(
             }
         }
         let bar = counting_bar("Erasing events", "erased", expected as u64)?;
-        let on_progress = |erased: usize| {
+        let on_progress: &(dyn Fn(usize) + Sync) = &|erased| {
             bar.set_position(erased as u64);
             bar.set_message(format!("Erased {erased} of {expected} events"));
         };
-        let erasure = erase_tenant(
-            admin,
-            &options.tenant,
-            &namespaces,
-            &fields,
-            Some((expected, &on_progress)),
-        );
+        let progress = Some((expected, on_progress));
+        let erasure = erase_tenant(admin, tenant, &namespaces, &fields, progress);
         report = with_progress(&bar, erasure).await?;
     }
     if output.json {
         let mut line = serde_json::to_value(&report)?;
         line["dry_run"] = options.dry_run.into();
         output.print_json(&line)?;
+    } else if options.dry_run {
+        output.print_line(&format!("Would erase {}", describe(&report)))?;
+        note("Topics", &report.topics);
     } else {
-        let verb = if options.dry_run {
-            "Would erase"
-        } else {
-            "Erased"
-        };
-        output.print_line(&format!("{verb} {}", describe(&report)))?;
-        if options.dry_run {
-            note("Topics", &report.topics);
-        }
+        output.print_line(&format!("Erased {}", describe(&report)))?;
     }
     note(
         "note: these custom columns keep their values",
@@ -81,29 +71,18 @@ pub(crate) async fn run(
     if report.is_complete() {
         return Ok(Outcome::Success);
     }
-    let remaining = format!(
-        "Not erased: {} and {}",
-        pluralize(
-            report.undelivered as u64,
-            "undelivered event",
-            "undelivered events"
-        ),
-        pluralize(report.dead_letters as u64, "dead letter", "dead letters"),
-    );
-    note(
-        &format!("{remaining}, with the topics"),
-        &report.undelivered_topics,
-    );
+    let undelivered = counted(report.undelivered as u64, "undelivered event");
+    let dead_letters = counted(report.dead_letters as u64, "dead letter");
+    let heading = format!("Not erased: {undelivered} and {dead_letters}, with the topics");
+    note(&heading, &report.undelivered_topics);
     write_stderr("hint: deliver, cancel or delete them, and run the command again\n");
     Ok(Outcome::Unsuccessful)
 }
 
 fn describe(report: &TenantErasureReport) -> String {
-    let events = pluralize(report.outbox_events as u64, "event", "events");
-    format!(
-        "{events} in the outbox and {} in the history",
-        report.history_events
-    )
+    let events = counted(report.outbox_events as u64, "event");
+    let copies = report.history_events;
+    format!("{events} in the outbox and {copies} in the history")
 }
 
 /// Prints the first of `names` after `heading`, unless there are none.

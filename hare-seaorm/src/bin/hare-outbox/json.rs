@@ -4,9 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use hare_seaorm::admin::{
-    Counts, Outage, OutboxStatus, RecordedChanges, SubscriptionCounts, SubscriptionStatus,
-};
+use hare_seaorm::admin::{Counts, Outage, RecordedChanges, SubscriptionCounts, SubscriptionStatus};
 use hare_seaorm::json::JsonText;
 use serde::Serialize;
 use serde_json::Value;
@@ -40,19 +38,9 @@ pub(crate) struct StatusLine<'a> {
 /// The fields of `status` that only the total of an outbox with subscriptions has.
 #[derive(Serialize)]
 pub(crate) struct Breakdown<'a> {
-    undispatched: Counts,
-    subscriptions: &'a [SubscriptionCounts],
-    unsubscribed_topics: &'a BTreeMap<String, u64>,
-}
-
-impl<'a> Breakdown<'a> {
-    pub(crate) fn of(status: &'a OutboxStatus) -> Self {
-        Self {
-            undispatched: status.undispatched,
-            subscriptions: &status.subscriptions,
-            unsubscribed_topics: &status.unsubscribed_topics,
-        }
-    }
+    pub(crate) undispatched: Counts,
+    pub(crate) subscriptions: &'a [SubscriptionCounts],
+    pub(crate) unsubscribed_topics: &'a BTreeMap<String, u64>,
 }
 
 /// The line of `retry`.

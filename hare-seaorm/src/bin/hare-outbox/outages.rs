@@ -3,7 +3,7 @@
 use hare_seaorm::__private::matches_any;
 use hare_seaorm::admin::Outage;
 
-use crate::text::{format_time, pluralize, sanitize, sanitize_error, subscription_flag, truncate};
+use crate::text::{counted, format_time, sanitize, sanitize_error, subscription_flag, truncate};
 
 /// Describes an outage on one line, with the command that ends its backoff.
 pub(crate) fn describe_outage(outage: &Outage) -> String {
@@ -21,7 +21,7 @@ pub(crate) fn describe_outage(outage: &Outage) -> String {
 pub(crate) fn describe_retry(retried: u64, topics: &[String], outages: &[Outage]) -> String {
     let mut lines = Vec::new();
     if retried > 0 || outages.is_empty() {
-        let events = pluralize(retried, "failed event", "failed events");
+        let events = counted(retried, "failed event");
         lines.push(format!("Queued {events} for retry"));
     }
     for outage in outages {

@@ -3,11 +3,12 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashSet};
 use std::io::{self, Write};
+use std::time::Duration;
 
 use hare_seaorm::admin::{
     AuditLogStatus, Counts, EventInSubscription, ListedEvent, Outage, OutboxStatus,
-    RecordedChanges, RetryingEvent, ShownDeadLetter, ShownEvent, Stage, SubscriptionCounts,
-    SubscriptionState, SubscriptionStatus, TopicPause, WaitsFor,
+    RecordedChanges, RetryingEvent, ShownDeadLetter, ShownEvent, Stage, SubscriptionState,
+    SubscriptionStatus, TopicPause, WaitsFor,
 };
 use hare_seaorm::capture::Report;
 use hare_seaorm::outbox::{self, DeadLetter, Status};
@@ -18,8 +19,8 @@ use crate::json::{Breakdown, StatusLine, SubscriptionLine, TailLine};
 use crate::outages::{describe_outage, of_subscription};
 use crate::terminal::write_stderr;
 use crate::text::{
-    describe_disabled, format_duration, format_time, pluralize, sanitize, sanitize_error,
-    sanitize_or_dash, truncate,
+    counted, describe_disabled, format_duration, format_time, last_error_suffix, sanitize,
+    sanitize_error, sanitize_or_dash, time_or_dash, truncate,
 };
 use crate::waits::explain_wait;
 
@@ -37,6 +38,9 @@ const COUNT_COLUMNS: [&str; 7] = [
     "DEAD-LETTERS",
 ];
 
+/// The cells of one line of a table.
+type Row = Vec<String>;
+
 /// How many events a replay delivered, and how many it skipped because their data had been erased.
 ///
 /// The field names appear in the `--json` output and must not change.
@@ -49,11 +53,11 @@ pub(crate) struct ReplayCounts {
 impl ReplayCounts {
     /// Returns the counts as a sentence, such as `Replayed 3 events`.
     pub(crate) fn summary(&self) -> String {
-        let replayed = pluralize(self.replayed, "event", "events");
+        let replayed = counted(self.replayed, "event");
         if self.skipped == 0 {
             return format!("Replayed {replayed}");
         }
-        let skipped = pluralize(self.skipped, "erased event", "erased events");
+        let skipped = counted(self.skipped, "erased event");
         format!("Replayed {replayed} and skipped {skipped}")
     }
 }
@@ -72,12 +76,8 @@ pub(crate) struct CleanupCounts {
 impl CleanupCounts {
     /// Returns a phrase such as `3 dead letters` for each count that is set.
     pub(crate) fn descriptions(&self) -> Vec<String> {
-        let published = self
-            .published
-            .map(|count| pluralize(count, "delivered event", "delivered events"));
-        let dead_lettered = self
-            .dead_lettered
-            .map(|count| pluralize(count, "dead letter", "dead letters"));
+        let published = self.published.map(|it| counted(it, "delivered event"));
+        let dead_lettered = self.dead_lettered.map(|it| counted(it, "dead letter"));
         published.into_iter().chain(dead_lettered).collect()
     }
 }
@@ -98,18 +98,23 @@ impl Output {
     /// If the outbox has subscriptions, a second table breaks the total down.
     pub(crate) fn print_status(&self, status: &OutboxStatus, by_topic: bool) -> io::Result<()> {
         let rows = status_rows(&status.topics, &status.total, by_topic);
-        let breakdown = (!status.subscriptions.is_empty()).then_some(status);
+        let has_subscriptions = !status.subscriptions.is_empty();
         if self.json {
             for (topic, counts) in rows {
                 let has_topic = |outage: &&Outage| {
                     topic.is_none_or(|topic| outage.topics.iter().any(|known| known == topic))
                 };
+                let breakdown = (has_subscriptions && topic.is_none()).then_some(Breakdown {
+                    undispatched: status.undispatched,
+                    subscriptions: &status.subscriptions,
+                    unsubscribed_topics: &status.unsubscribed_topics,
+                });
                 self.print_json(&StatusLine {
                     outbox: &self.table,
                     topic,
                     counts: *counts,
                     outages: status.outages.iter().filter(has_topic).collect(),
-                    breakdown: breakdown.filter(|_| topic.is_none()).map(Breakdown::of),
+                    breakdown,
                     ..StatusLine::default()
                 })?;
             }
@@ -120,8 +125,8 @@ impl Output {
                 table.push(join_cells([topic], count_cells(counts)));
             }
             self.print_rows(&table)?;
-            if let Some(breakdown) = breakdown {
-                self.print_breakdown(breakdown)?;
+            if has_subscriptions {
+                self.print_breakdown(status)?;
             }
             self.print_outages(&status.outages)?;
             if !status.outages.is_empty() {
@@ -131,9 +136,7 @@ impl Output {
                 )?;
             }
         }
-        if let Some(breakdown) = breakdown {
-            warn_about_unserved(breakdown.subscriptions.iter().map(|it| &it.subscription));
-        }
+        warn_about_unserved(status.subscriptions.iter().map(|it| &it.subscription));
         Ok(())
     }
 
@@ -156,15 +159,10 @@ impl Output {
             join_cells(["SUBSCRIPTION", "STATE"], COUNT_COLUMNS),
             join_cells([UNDISPATCHED, "-"], count_cells(&breakdown.undispatched)),
         ];
-        for SubscriptionCounts {
-            subscription,
-            counts,
-            ..
-        } in &breakdown.subscriptions
-        {
-            let name = sanitize(&subscription.name);
-            let labels = [name.as_str(), state_cell(subscription, &breakdown.outages)];
-            table.push(join_cells(labels, count_cells(counts)));
+        for listed in &breakdown.subscriptions {
+            let name = sanitize(&listed.subscription.name);
+            let state = state_cell(&listed.subscription, &breakdown.outages);
+            table.push(join_cells([&*name, state], count_cells(&listed.counts)));
         }
         self.print_line("")?;
         self.print_rows(&table)?;
@@ -191,8 +189,7 @@ impl Output {
         if topics.len() > MAX_TOPICS {
             list += ", and more (see --json)";
         }
-        self.print_line("")?;
-        self.print_line(&format!("Recent topics with no subscription: {list}"))
+        self.print_line(&format!("\nRecent topics with no subscription: {list}"))
     }
 
     pub(crate) fn print_subscriptions(
@@ -223,13 +220,9 @@ impl Output {
                     sanitize(&subscription.name),
                     state_cell(subscription, outages).to_owned(),
                     subscription.pending.to_string(),
-                    subscription
-                        .lag
-                        .map_or_else(|| "-".to_owned(), format_duration),
+                    duration_or_dash(subscription.lag),
                     subscription.dead_lettered.to_string(),
-                    subscription
-                        .served_at
-                        .map_or_else(|| "-".to_owned(), format_time),
+                    time_or_dash(subscription.served_at),
                     truncate(&sanitize(&subscription.topics.join(", "))),
                 ]
             };
@@ -268,18 +261,12 @@ impl Output {
             [
                 topic.map_or_else(|| "(all)".to_owned(), sanitize),
                 changes.count.to_string(),
-                changes
-                    .oldest_at
-                    .map_or_else(|| "-".to_owned(), format_time),
-                changes
-                    .newest_at
-                    .map_or_else(|| "-".to_owned(), format_time),
+                time_or_dash(changes.oldest_at),
+                time_or_dash(changes.newest_at),
             ]
         };
-        self.print_table(
-            ["TOPIC", "CHANGES", "OLDEST", "NEWEST"],
-            rows.into_iter().map(to_cells),
-        )
+        let header = ["TOPIC", "CHANGES", "OLDEST", "NEWEST"];
+        self.print_table(header, rows.into_iter().map(to_cells))
     }
 
     /// Prints one line of `tail`. `with_payload` affects only the JSON form. The text form includes
@@ -321,67 +308,43 @@ impl Output {
 
     /// Prints a list of dead letters, without their payloads.
     pub(crate) fn print_dead_letters(&self, dead_letters: &[DeadLetter]) -> io::Result<()> {
-        if self.json {
-            return dead_letters.iter().try_for_each(|it| self.print_json(it));
-        }
-        let header = [
-            "ID",
-            "FAILED-AT",
-            "ATTEMPTS",
-            "TOPIC",
-            "ORDERING-KEY",
-            "LAST-ERROR",
-        ];
-        let to_cells = |dead_letter: &DeadLetter| {
+        let rows = dead_letters.iter().map(|dead_letter| {
             let last_error = dead_letter.last_error.as_deref().unwrap_or_default();
-            [
+            let cells = [
                 dead_letter.id.to_string(),
                 format_time(dead_letter.dead_lettered_at),
                 dead_letter.attempts.to_string(),
                 sanitize(&dead_letter.topic),
                 sanitize_or_dash(dead_letter.ordering_key.as_deref()),
                 truncate(&sanitize_error(last_error)),
-            ]
-        };
-        let rows = dead_letters
-            .iter()
-            .map(|dead_letter| (dead_letter.subscription.as_deref(), to_cells(dead_letter)));
-        self.print_table_with_subscriptions(header, rows.collect(), UNDISPATCHED)
+            ];
+            (dead_letter.subscription.as_deref(), cells)
+        });
+        let table = with_subscriptions(failure_columns("FAILED-AT"), rows.collect(), UNDISPATCHED);
+        self.print_list(dead_letters, &table, "No dead letters found\n")
     }
 
     /// Prints a row for each retrying event.
     pub(crate) fn print_retrying(&self, events: &[RetryingEvent]) -> io::Result<()> {
-        if self.json {
-            return events.iter().try_for_each(|it| self.print_json(it));
-        }
-        let header = [
-            "ID",
-            "NEXT-ATTEMPT",
-            "ATTEMPTS",
-            "TOPIC",
-            "ORDERING-KEY",
-            "LAST-ERROR",
-        ];
-        let to_cells = |event: &RetryingEvent| {
-            let next_attempt = match event.next_attempt_at {
-                _ if event.is_leased => "in flight".to_owned(),
-                Some(time) => format_time(time),
-                None => "-".to_owned(),
+        let rows = events.iter().map(|event| {
+            let next_attempt = match event.is_leased {
+                true => "in flight".to_owned(),
+                false => time_or_dash(event.next_attempt_at),
             };
             let last_error = event.last_error.as_deref().unwrap_or_default();
-            [
+            let cells = [
                 event.id.to_string(),
                 next_attempt,
                 event.attempts.to_string(),
                 sanitize(&event.topic),
                 sanitize_or_dash(event.ordering_key.as_deref()),
                 truncate(&sanitize_error(last_error)),
-            ]
-        };
-        let rows = events
-            .iter()
-            .map(|event| (event.subscription.as_deref(), to_cells(event)));
-        self.print_table_with_subscriptions(header, rows.collect(), UNDISPATCHED)
+            ];
+            (event.subscription.as_deref(), cells)
+        });
+        let header = failure_columns("NEXT-ATTEMPT");
+        let table = with_subscriptions(header, rows.collect(), UNDISPATCHED);
+        self.print_list(events, &table, "No retrying events found\n")
     }
 
     /// Prints one dead letter in full, including its payload.
@@ -390,11 +353,8 @@ impl Output {
             return self.print_json(shown);
         }
         let (dead_letter, subscription) = (&shown.event, shown.subscription.as_deref());
-        let failed_at = dead_letter
-            .dead_lettered_at
-            .map_or_else(|| "-".to_owned(), format_time);
         let mut extra_fields = Vec::from_iter(subscription.map(subscription_field));
-        extra_fields.push(("Failed at", failed_at));
+        extra_fields.push(("Failed at", time_or_dash(dead_letter.dead_lettered_at)));
         extra_fields.push(("Blocks key", describe_key_blocking(dead_letter)));
         self.print_event_fields(dead_letter, &extra_fields, true)
     }
@@ -428,35 +388,22 @@ impl Output {
             extra_fields.push(("Failed at", format_time(failed_at)));
             extra_fields.push(("Blocks key", describe_key_blocking(event)));
         }
+        let explain = |waits_for, id, attempts, last_error: &Option<String>| {
+            explain_wait(waits_for, id, attempts, last_error.as_deref(), subscription)
+        };
         if shown.stage == Stage::Undispatched {
             let reason = "waiting for a relay to dispatch it; if this lasts, check that a relay \
                           with subscriptions is running";
             extra_fields.push(("Reason", reason.to_owned()));
         } else if let Some(waits_for) = &shown.waits_for {
-            let last_error = event.last_error.as_deref();
-            let reason = explain_wait(
-                waits_for,
-                event.id,
-                event.attempts,
-                last_error,
-                subscription,
-            );
+            let reason = explain(waits_for, event.id, event.attempts, &event.last_error);
             extra_fields.push(("Reason", reason));
         }
         if let Some(WaitsFor::Earlier {
-            event: blocker,
-            waits_for,
-            ..
+            event, waits_for, ..
         }) = &shown.waits_for
         {
-            let last_error = blocker.last_error.as_deref();
-            let reason = explain_wait(
-                waits_for,
-                blocker.id,
-                blocker.attempts,
-                last_error,
-                subscription,
-            );
+            let reason = explain(waits_for, event.id, event.attempts, &event.last_error);
             extra_fields.push(("Blocking event", reason));
         }
         for attempt in &shown.failed_attempts {
@@ -474,28 +421,23 @@ impl Output {
     }
 
     pub(crate) fn print_pauses(&self, pauses: &[TopicPause]) -> io::Result<()> {
-        if self.json {
-            return pauses.iter().try_for_each(|it| self.print_json(it));
-        }
-        let to_cells = |pause: &TopicPause| {
-            let until = if pause.is_replay {
-                "end of replay".to_owned()
-            } else {
-                pause.until.map_or_else(|| "-".to_owned(), format_time)
+        let rows = pauses.iter().map(|pause| {
+            let until = match pause.is_replay {
+                true => "end of replay".to_owned(),
+                false => time_or_dash(pause.until),
             };
-            [
+            let cells = [
                 sanitize(&pause.topic),
                 format_time(pause.since),
                 until,
                 sanitize_or_dash(pause.operator.as_deref()),
                 truncate(&sanitize_or_dash(pause.reason.as_deref())),
-            ]
-        };
+            ];
+            (pause.subscription.as_deref(), cells)
+        });
         let header = ["TOPIC", "SINCE", "UNTIL", "OPERATOR", "REASON"];
-        let rows = pauses
-            .iter()
-            .map(|pause| (pause.subscription.as_deref(), to_cells(pause)));
-        self.print_table_with_subscriptions(header, rows.collect(), "(all)")
+        let table = with_subscriptions(header, rows.collect(), "(all)");
+        self.print_list(pauses, &table, "No topics are paused\n")
     }
 
     /// Prints an event as `Label: value` lines. `extra_fields` are printed after `Created at`.
@@ -505,18 +447,14 @@ impl Output {
         extra_fields: &[(&str, String)],
         with_attempts: bool,
     ) -> io::Result<()> {
+        let ordering_key = sanitize_or_dash(event.ordering_key.as_deref());
+        let idempotency_key = sanitize_or_dash(event.idempotency_key.as_deref());
         let mut fields = vec![
             ("ID", event.id.to_string()),
             ("Sequence", event.sequence.to_string()),
             ("Topic", sanitize(&event.topic)),
-            (
-                "Ordering key",
-                sanitize_or_dash(event.ordering_key.as_deref()),
-            ),
-            (
-                "Idempotency key",
-                sanitize_or_dash(event.idempotency_key.as_deref()),
-            ),
+            ("Ordering key", ordering_key),
+            ("Idempotency key", idempotency_key),
             ("Created at", format_time(event.created_at)),
         ];
         fields.extend_from_slice(extra_fields);
@@ -552,26 +490,15 @@ impl Output {
         self.print_line(message)
     }
 
-    pub(crate) fn print_replay_counts(&self, counts: &ReplayCounts) -> io::Result<()> {
-        if self.json {
-            return self.print_json(counts);
-        }
-        self.print_line(&counts.summary())
-    }
-
     pub(crate) fn print_cleanup_counts(&self, counts: &CleanupCounts) -> io::Result<()> {
-        if self.json {
-            return self.print_json(counts);
-        }
         let verb = if counts.dry_run {
             "Would delete"
         } else {
             "Deleted"
         };
-        for events in counts.descriptions() {
-            self.print_line(&format!("{verb} {events}"))?;
-        }
-        Ok(())
+        let lines = counts.descriptions().into_iter();
+        let message = Vec::from_iter(lines.map(|events| format!("{verb} {events}"))).join("\n");
+        self.print_either(counts, &message)
     }
 
     /// Prints the problems and warnings that `check` found.
@@ -583,16 +510,12 @@ impl Output {
             write_stderr(&format!("note: {note}\n"));
         }
         if self.json {
-            return self.print_json(&BTreeMap::from([
-                ("problems", problems),
-                ("warnings", warnings),
-            ]));
+            let line = BTreeMap::from([("problems", problems), ("warnings", warnings)]);
+            return self.print_json(&line);
         }
         if problems.is_empty() && warnings.is_empty() {
-            return self.print_line(&format!(
-                "No problems found in outbox table `{}`",
-                self.table
-            ));
+            let table = &self.table;
+            return self.print_line(&format!("No problems found in outbox table `{table}`"));
         }
         for problem in problems {
             self.print_line(&format!("problem: {problem}"))?;
@@ -613,16 +536,12 @@ impl Output {
     /// Prints a line. A closed pipe is not an error, so that the command still finishes and its
     /// result determines the exit status.
     pub(crate) fn print_line(&self, text: &str) -> io::Result<()> {
-        match writeln!(io::stdout(), "{text}") {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-                self.is_stdout_closed.set(true)
+        if let Err(error) = writeln!(io::stdout(), "{text}") {
+            if error.kind() != io::ErrorKind::BrokenPipe {
+                let message = format!("cannot write to standard output: {error}");
+                return Err(io::Error::other(message));
             }
-            Err(error) => {
-                return Err(io::Error::other(format!(
-                    "cannot write to standard output: {error}"
-                )));
-            }
+            self.is_stdout_closed.set(true);
         }
         Ok(())
     }
@@ -637,26 +556,20 @@ impl Output {
         self.print_rows(&Vec::from_iter(rows.map(Vec::from)))
     }
 
-    /// Like [`print_table`](Self::print_table), but starts with a column of subscription names if
-    /// any row has one. The other rows show `placeholder` there.
-    fn print_table_with_subscriptions<const N: usize>(
-        &self,
-        header: [&str; N],
-        rows: Vec<(Option<&str>, [String; N])>,
-        placeholder: &str,
-    ) -> io::Result<()> {
-        if rows.iter().all(|(name, _)| name.is_none()) {
-            return self.print_table(header, rows.into_iter().map(|(_, cells)| cells));
+    /// Prints `items` with `--json`, and otherwise their `table`, or `note` if there are none.
+    fn print_list(&self, items: &[impl Serialize], table: &[Row], note: &str) -> io::Result<()> {
+        if self.json {
+            return items.iter().try_for_each(|item| self.print_json(item));
         }
-        let mut table = vec![join_cells(["SUBSCRIPTION"], header)];
-        for (name, cells) in rows {
-            table.push(join_cells([sanitize(name.unwrap_or(placeholder))], cells));
+        if items.is_empty() {
+            write_stderr(note);
+            return Ok(());
         }
-        self.print_rows(&table)
+        self.print_rows(table)
     }
 
     /// Prints rows of equal length in aligned columns.
-    fn print_rows(&self, rows: &[Vec<String>]) -> io::Result<()> {
+    fn print_rows(&self, rows: &[Row]) -> io::Result<()> {
         let width_of = |column: usize| {
             let cell_widths = rows.iter().map(|row| row[column].chars().count());
             cell_widths.max().unwrap_or(0)
@@ -697,13 +610,35 @@ fn describe_state(id: Uuid, state: &EventInSubscription) -> String {
         Some(waits_for) => explain_wait(waits_for, id, state.attempts, last_error, subscription),
         None => text_status(Stage::Delivery, state.status),
     };
-    match last_error {
-        Some(error) => format!(
-            "{name}: {reason} (last error: {})",
-            truncate(&sanitize_error(error))
-        ),
-        None => format!("{name}: {reason}"),
+    format!("{name}: {reason}{}", last_error_suffix(last_error))
+}
+
+/// Returns the header of a list of failed events, in which the column of the time is named `time`.
+fn failure_columns(time: &str) -> [&str; 6] {
+    [
+        "ID",
+        time,
+        "ATTEMPTS",
+        "TOPIC",
+        "ORDERING-KEY",
+        "LAST-ERROR",
+    ]
+}
+
+/// Returns a table that starts with a column of subscription names if any row has one. The other
+/// rows show `placeholder` there.
+fn with_subscriptions<const N: usize>(
+    header: [&str; N],
+    rows: Vec<(Option<&str>, [String; N])>,
+    placeholder: &str,
+) -> Vec<Row> {
+    let has_names = rows.iter().any(|(name, _)| name.is_some());
+    let mut table = vec![join_cells(has_names.then_some("SUBSCRIPTION"), header)];
+    for (name, cells) in rows {
+        let name = has_names.then(|| sanitize(name.unwrap_or(placeholder)));
+        table.push(join_cells(name, cells));
     }
+    table
 }
 
 /// Returns a row with the cells of `first`, followed by those of `rest`.
@@ -718,11 +653,9 @@ fn join_cells(
 
 /// Returns the cell under `STATE`. An outage replaces `served`, which suggests that all is well.
 fn state_cell(subscription: &SubscriptionStatus, outages: &[Outage]) -> &'static str {
-    let has_outage = of_subscription(outages, &subscription.name)
-        .next()
-        .is_some();
+    let mut own = of_subscription(outages, &subscription.name);
     match subscription.state {
-        SubscriptionState::Served if has_outage => "unavailable",
+        SubscriptionState::Served if own.next().is_some() => "unavailable",
         state => state.into(),
     }
 }
@@ -734,15 +667,17 @@ fn count_cells(counts: &Counts) -> [String; 7] {
     let scheduled = counts.waiting.saturating_sub(counts.retrying);
     [
         counts.pending.to_string(),
-        counts
-            .oldest_pending_age
-            .map_or_else(|| "-".to_owned(), format_duration),
+        duration_or_dash(counts.oldest_pending_age),
         counts.leased.to_string(),
         scheduled.to_string(),
         (counts.retrying + counts.retry_due).to_string(),
         counts.held_back.to_string(),
         counts.dead_lettered.to_string(),
     ]
+}
+
+fn duration_or_dash(duration: Option<Duration>) -> String {
+    duration.map_or_else(|| "-".to_owned(), format_duration)
 }
 
 fn subscription_field(name: &str) -> (&'static str, String) {
@@ -767,16 +702,9 @@ fn status_rows<'a, T>(
     total: &'a T,
     by_topic: bool,
 ) -> Vec<(Option<&'a str>, &'a T)> {
-    let mut rows = Vec::new();
-    if by_topic {
-        rows.extend(
-            topics
-                .iter()
-                .map(|(topic, counts)| (Some(topic.as_str()), counts)),
-        );
-    }
-    rows.push((None, total));
-    rows
+    let topics = topics.iter().filter(|_| by_topic);
+    let rows = topics.map(|(topic, counts)| (Some(topic.as_str()), counts));
+    rows.chain([(None, total)]).collect()
 }
 
 /// Returns the value of the `Blocks key` field: whether the dead letter blocks the later events of

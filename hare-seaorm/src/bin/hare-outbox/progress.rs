@@ -48,11 +48,8 @@ pub(crate) async fn with_progress<W: IntoFuture>(bar: &ProgressBar, work: W) -> 
     BAR.set(bar.clone());
     let print_progress = || {
         if bar.is_hidden() {
-            write_stderr(&format!(
-                "{} ({} elapsed)\n",
-                bar.message(),
-                format_duration(bar.elapsed())
-            ));
+            let elapsed = format_duration(bar.elapsed());
+            write_stderr(&format!("{} ({elapsed} elapsed)\n", bar.message()));
         }
     };
     let result = report_until_done(work, LOG_INTERVAL, print_progress).await;

@@ -3,22 +3,16 @@
 use hare_seaorm::admin::{OutboxAdmin, Resend};
 use uuid::Uuid;
 
-use crate::errors::BoxError;
-use crate::outcome::Outcome;
+use crate::outcome::{CommandResult, Outcome, unsuccessful};
 use crate::output::Output;
 use crate::terminal::write_stderr;
 
 /// Queues the event `id` again for the subscription of `admin`. Fails unless it has done so.
-pub(crate) async fn resend(
-    admin: &OutboxAdmin,
-    output: &Output,
-    id: Uuid,
-) -> Result<Outcome, BoxError> {
-    let hint = format!("hint: `hare-outbox show {id}` lists the event's subscriptions and states");
+pub(crate) async fn resend(admin: &OutboxAdmin, output: &Output, id: Uuid) -> CommandResult {
+    let hint = format!("`hare-outbox show {id}` lists the event's subscriptions and states");
     if admin.subscription_name().is_none() {
-        return Err(
-            format!("`resend` applies to one subscription: add --subscription\n{hint}").into(),
-        );
+        let problem = "`resend` applies to one subscription: add --subscription";
+        return Err(format!("{problem}\nhint: {hint}").into());
     }
     let problem = match admin.resend(id).await? {
         result @ (Resend::Queued | Resend::QueuedOutOfOrder) => {
@@ -39,6 +33,5 @@ pub(crate) async fn resend(
         Resend::Erased => "has been erased",
         _ => "was not found in the subscription",
     };
-    write_stderr(&format!("error: event {id} {problem}\n{hint}\n"));
-    Ok(Outcome::Unsuccessful)
+    Ok(unsuccessful(&format!("event {id} {problem}"), &hint))
 }

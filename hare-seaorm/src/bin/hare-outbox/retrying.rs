@@ -7,7 +7,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use uuid::Uuid;
 
 use crate::arguments::EventSelection;
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, unsuccessful};
 use crate::terminal::write_stderr;
 use crate::text::subscription_flag;
 
@@ -34,19 +34,15 @@ pub(crate) async fn check_all_dead_lettered(
     let filter = selection.id_filter();
     let remaining = admin.retrying().list(&filter, 1, None).await?;
     if !remaining.is_empty() {
-        write_stderr(
-            "error: at least one event is still retrying, because it was in flight\n\
-             hint: repeat the command; `hare-outbox pause` prevents further attempts\n",
-        );
-        return Ok(Outcome::Unsuccessful);
+        let problem = "at least one event is still retrying, because it was in flight";
+        let hint = "repeat the command; `hare-outbox pause` prevents further attempts";
+        return Ok(unsuccessful(problem, hint));
     }
     let distinct_ids: BTreeSet<_> = selection.ids.iter().collect();
     if dead_lettered < distinct_ids.len() as u64 {
-        write_stderr(
-            "error: at least one of the events is not retrying\n\
-             hint: `hare-outbox show <ID>` shows an event's status\n",
-        );
-        return Ok(Outcome::Unsuccessful);
+        let problem = "at least one of the events is not retrying";
+        let hint = "`hare-outbox show <ID>` shows an event's status";
+        return Ok(unsuccessful(problem, hint));
     }
     Ok(Outcome::Success)
 }

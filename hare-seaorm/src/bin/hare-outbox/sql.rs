@@ -27,15 +27,9 @@ pub(crate) async fn print_sql(output: &Output, options: &SqlOptions) -> Result<O
     let steps = sql_steps(dialect).await?;
     for step in steps.iter().filter(|step| step.number > options.after) {
         let sql = step.statements.join(";\n") + ";";
-        if output.json {
-            output.print_json(&SqlStepLine {
-                step: step.number,
-                name: &step.name,
-                sql: &sql,
-            })?;
-        } else {
-            output.print_line(&format!("-- Step {}: {}\n{sql}\n", step.number, step.name))?;
-        }
+        let (step, name, sql) = (step.number, &*step.name, &*sql);
+        let text = format!("-- Step {step}: {name}\n{sql}\n");
+        output.print_either(&SqlStepLine { step, name, sql }, &text)?;
     }
     Ok(Outcome::Success)
 }

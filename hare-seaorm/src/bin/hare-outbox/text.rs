@@ -1,5 +1,6 @@
 //! Formats values as human-readable text.
 
+use chrono::{DateTime, Utc};
 use hare_seaorm::__private::redact;
 pub(crate) use hare_seaorm::__private::{format_duration, format_time, pluralize};
 use hare_seaorm::admin::{SubscriptionStatus, TopicPause};
@@ -23,9 +24,25 @@ pub(crate) fn sanitize_or_dash(text: Option<&str>) -> String {
     text.map_or_else(|| "-".to_owned(), sanitize)
 }
 
+/// Like [`format_time`], but returns `-` for `None`.
+pub(crate) fn time_or_dash(time: Option<DateTime<Utc>>) -> String {
+    time.map_or_else(|| "-".to_owned(), format_time)
+}
+
+/// Like [`pluralize`], for a noun whose plural ends in `s`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    pluralize(count, noun, &format!("{noun}s"))
+}
+
 /// Shortens `text` to [`MAX_SUMMARY_CHARS`] characters, and appends `...` if it was longer.
 pub(crate) fn truncate(text: &str) -> String {
     hare_seaorm::__private::truncate(text, MAX_SUMMARY_CHARS)
+}
+
+/// Returns ` (last error: ...)` with the start of `error`. It is empty for `None`.
+pub(crate) fn last_error_suffix(error: Option<&str>) -> String {
+    let suffix = |error| format!(" (last error: {})", truncate(&sanitize_error(error)));
+    error.map(suffix).unwrap_or_default()
 }
 
 /// Describes a pause on one line: `<topic> in subscription <name> since <time> until <time>, by

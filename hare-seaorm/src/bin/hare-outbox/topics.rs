@@ -14,27 +14,15 @@ pub(crate) fn unknown_topic_warning(pattern: &str, known: &BTreeSet<String>) -> 
     if known.iter().any(|topic| matches_any(&[pattern], topic)) {
         return None;
     }
-    let mut warning = format!(
-        "warning: `{}` matches no recently used topic\n",
-        sanitize(pattern)
-    );
+    let shown = sanitize(pattern);
+    let mut warning = format!("warning: `{shown}` matches no recently used topic\n");
     if let Some(suggestion) = correct_topic(pattern, known.iter().cloned()) {
         warning += &format!("hint: did you mean `{}`?\n", sanitize(&suggestion));
     } else if !known.is_empty() {
-        let listed: Vec<_> = known
-            .iter()
-            .take(MAX_LISTED_TOPICS)
-            .map(|topic| sanitize(topic))
-            .collect();
-        let ellipsis = if known.len() > MAX_LISTED_TOPICS {
-            ", ..."
-        } else {
-            ""
-        };
-        warning += &format!(
-            "hint: recently used topics: {}{ellipsis}\n",
-            listed.join(", ")
-        );
+        let listed = known.iter().take(MAX_LISTED_TOPICS).map(String::as_str);
+        let ellipsis = (known.len() > MAX_LISTED_TOPICS).then_some("...");
+        let list = sanitize(&Vec::from_iter(listed.chain(ellipsis)).join(", "));
+        warning += &format!("hint: recently used topics: {list}\n");
     }
     Some(warning)
 }

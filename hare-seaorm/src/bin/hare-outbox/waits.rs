@@ -6,8 +6,8 @@ use hare_seaorm::outbox::Status;
 use uuid::Uuid;
 
 use crate::text::{
-    describe_pause, format_time, pluralize, resume_command, sanitize, sanitize_error,
-    subscription_flag, truncate,
+    counted, describe_pause, format_time, last_error_suffix, resume_command, sanitize,
+    subscription_flag,
 };
 
 /// Explains why the event `id`, which has failed `attempts` times, has not been delivered.
@@ -36,11 +36,7 @@ pub(crate) fn explain_wait(
         WaitsFor::Time { due_at } if attempts > 0 => format!(
             "retry at {}, after {}; to retry now, run `hare-outbox retry{flag}`",
             format_time(*due_at),
-            pluralize(
-                attempts.unsigned_abs().into(),
-                "failed attempt",
-                "failed attempts"
-            )
+            counted(attempts.unsigned_abs().into(), "failed attempt")
         ),
         WaitsFor::Time { due_at } => format!("scheduled for {}", format_time(*due_at)),
         // Do not suggest `hare-outbox resume`, which cannot end the pause of a replay.
@@ -50,22 +46,17 @@ pub(crate) fn explain_wait(
             describe_pause(pause),
             resume_command(&pause.topic, pause.subscription.as_deref())
         ),
-        WaitsFor::Decision => {
-            format!(
-                "dead letter: run `hare-outbox dead retry {id}{flag}` or \
-                 `hare-outbox dead delete {id}{flag}`"
-            )
-        }
+        WaitsFor::Decision => format!(
+            "dead letter: run `hare-outbox dead retry {id}{flag}` or \
+             `hare-outbox dead delete {id}{flag}`"
+        ),
         WaitsFor::Earlier { event, .. } => {
             let kind = match event.status {
                 Status::DeadLettered => "dead letter",
                 _ => "event",
             };
-            let mut text = format!("blocked by {kind} {} with the same ordering key", event.id);
-            if let Some(error) = &event.last_error {
-                text += &format!(" (last error: {})", truncate(&sanitize_error(error)));
-            }
-            text
+            let (id, error) = (event.id, last_error_suffix(event.last_error.as_deref()));
+            format!("blocked by {kind} {id} with the same ordering key{error}")
         }
         WaitsFor::Relay if is_outage(last_error) => format!(
             "receiver unavailable; a running relay delivers the event once the receiver recovers; \
