@@ -132,24 +132,22 @@ impl OutboxAdmin {
         if queues.is_empty() {
             return Ok(BulkOutcome::Changed(0));
         }
-        let needs = match action {
-            BulkAction::Delete => Needs::DELETE,
-            BulkAction::Retry | BulkAction::DeadLetter => Needs::RETRY,
+        let (needs, recorded_action) = match action {
+            BulkAction::Retry => (Needs::RETRY, Action::Retry),
+            BulkAction::Delete => (Needs::DELETE, Action::Delete),
+            BulkAction::DeadLetter => (Needs::RETRY, Action::DeadLetter),
         };
         self.outbox.verified_for_action(needs).await?;
-        let recorded_action = match action {
-            BulkAction::Delete => Action::Delete,
-            BulkAction::DeadLetter => Action::DeadLetter,
-            BulkAction::Retry => return self.retry_queues(state, queues, description).await,
-        };
+        if action == BulkAction::Retry {
+            return Ok(self.retry_queues(state, &queues, description).await?.into());
+        }
         let recorder = match &queues[..] {
             [only] => self.for_queue(only.subscription.as_ref()).outbox,
             _ => self.outbox.clone(),
         };
         let mut affected = 0;
-        let result = self
-            .change_queues(action, state, queues, &mut affected)
-            .await;
+        let change = self.change_queues(action, state, &queues, &mut affected);
+        let result = change.await;
         let recorded = recorder.record_operation(recorded_action, description, affected);
         result.and(recorded.await)?;
         Ok(BulkOutcome::Changed(affected))
@@ -159,32 +157,27 @@ impl OutboxAdmin {
     async fn retry_queues(
         &self,
         state: FailureState,
-        queues: Vec<QueueSelection>,
+        queues: &[QueueSelection],
         description: String,
-    ) -> Result<BulkOutcome, Error> {
-        if let [only] = &queues[..] {
+    ) -> Result<Retried, Error> {
+        if let [only] = queues {
             let outbox = self.for_queue(only.subscription.as_ref()).outbox;
-            return Ok(outbox.retry(only.filter(state), description).await?.into());
+            return outbox.retry(only.filter(state), description).await;
         }
         let selected = queues.iter().map(|queue| queue.ids.len() as u64).sum();
-        let mut failure = None;
+        let mut result = Ok(());
         // The work reports its count even after a failure, so that the record is corrected.
         let work = async {
             let mut affected = 0;
-            let result = self
-                .change_queues(BulkAction::Retry, state, queues, &mut affected)
-                .await;
-            failure = result.err();
+            let change = self.change_queues(BulkAction::Retry, state, queues, &mut affected);
+            result = change.await;
             Ok(affected)
         };
-        let retried = self
-            .outbox
+        let outbox = &self.outbox;
+        let retried = outbox
             .recording_retry(description, None, selected, work)
             .await?;
-        match failure {
-            Some(error) => Err(error),
-            None => Ok(retried.into()),
-        }
+        result.map(|()| retried)
     }
 
     /// Applies `action` to each queue in turn, and adds the changed events to `affected`.
@@ -192,7 +185,7 @@ impl OutboxAdmin {
         &self,
         action: BulkAction,
         state: FailureState,
-        queues: Vec<QueueSelection>,
+        queues: &[QueueSelection],
         affected: &mut u64,
     ) -> Result<(), Error> {
         for queue in queues {

@@ -123,22 +123,15 @@ impl<'r> Cleanup<'r> {
 
     /// Validates the options, and returns the filter for the events to delete.
     fn filter(&self) -> Result<CleanupFilter, ConfigError> {
-        let problem = check_range(
-            "the `batch_size` of the cleanup",
-            self.batch_size,
-            1..=10_000,
-        );
-        let is_shared =
-            self.state == FinalState::Published && self.admin.outbox.subscription().is_some();
+        let (outbox, name) = (&self.admin.outbox, "the `batch_size` of the cleanup");
+        let problem = check_range(name, self.batch_size, 1..=10_000);
+        let is_shared = self.state == FinalState::Published && outbox.subscription().is_some();
         let scope_problem = is_shared.then(|| {
             "delivered events cannot be deleted from one subscription, because all subscriptions \
              share them: clean up the whole outbox instead"
                 .to_owned()
         });
-        let topics = self
-            .admin
-            .outbox
-            .checked_topics(problem.into_iter().chain(scope_problem))?;
+        let topics = outbox.checked_topics(problem.into_iter().chain(scope_problem))?;
         Ok(CleanupFilter {
             state: self.state,
             older_than: self.older_than,
@@ -148,23 +141,18 @@ impl<'r> Cleanup<'r> {
 
     async fn run(mut self) -> Result<u64, Error> {
         let filter = self.filter()?;
+        let outbox = &self.admin.outbox;
         match self.state {
-            FinalState::Published => self.admin.outbox.verified(Needs::CLEANUP).await?,
-            FinalState::DeadLettered => {
-                self.admin.outbox.verified_for_action(Needs::DELETE).await?
-            }
+            FinalState::Published => outbox.verified(Needs::CLEANUP).await?,
+            FinalState::DeadLettered => outbox.verified_for_action(Needs::DELETE).await?,
         };
         self.admin.check_selected().await?;
         let mut deleted = 0;
         let mut result = self.clean_all(&filter, &mut deleted).await;
         // Deleting published events is routine, and a cron job would flood the audit log.
         if matches!(self.state, FinalState::DeadLettered) {
-            let outbox = &self.admin.outbox;
-            let description = format!(
-                "Dead letters older than {}. {}",
-                describe_age(self.older_than),
-                filter.topics[0].describe()
-            );
+            let (age, topics) = (describe_age(self.older_than), filter.topics[0].describe());
+            let description = format!("Dead letters older than {age}. {topics}");
             let recorded = outbox.record_operation(Action::Delete, description, deleted);
             result = result.and(recorded.await);
         }
@@ -180,39 +168,32 @@ impl<'r> Cleanup<'r> {
         store.prune_attempts().await
     }
 
-    /// Cleans up one queue, and adds the number of deleted rows to `deleted`.
+    /// Cleans up one queue in batches. Updates `deleted` after each batch, so that the count is
+    /// available even after an error.
     async fn clean(
         &mut self,
         store: &Store,
         filter: &CleanupFilter,
         deleted: &mut u64,
     ) -> Result<(), Error> {
-        let result = self.delete(store, filter, deleted).await;
+        let batches = async {
+            let mut start = Some(BatchStart::Oldest);
+            while let Some(from) = start {
+                let batch = store.delete_old(filter, from, self.batch_size).await?;
+                *deleted += batch.deleted;
+                start = batch.next;
+                if let Some(progress) = &mut self.progress {
+                    progress(*deleted);
+                }
+            }
+            Ok(())
+        };
+        let result = batches.await;
         if self.state == FinalState::DeadLettered {
             let unblocked = self.admin.outbox.unblock_keys(store, *deleted).await;
             return result.and(unblocked);
         }
         result
-    }
-
-    /// Deletes the matching events in batches. Updates `deleted` after each batch, so that the
-    /// count is available even after an error.
-    async fn delete(
-        &mut self,
-        store: &Store,
-        filter: &CleanupFilter,
-        deleted: &mut u64,
-    ) -> Result<(), Error> {
-        let mut start = Some(BatchStart::Oldest);
-        while let Some(from) = start {
-            let batch = store.delete_old(filter, from, self.batch_size).await?;
-            *deleted += batch.deleted;
-            start = batch.next;
-            if let Some(progress) = &mut self.progress {
-                progress(*deleted);
-            }
-        }
-        Ok(())
     }
 }
 

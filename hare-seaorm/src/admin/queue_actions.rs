@@ -58,14 +58,10 @@ impl OutboxHandle {
         {
             return Ok(Retried::default());
         }
-        let topic = if selection.ids.is_some() {
-            failed.topic
-        } else {
-            selection
-                .topics
-                .iter()
-                .rev()
-                .find_map(TopicFilter::only_pattern)
+        let mut filters = selection.topics.iter().rev();
+        let topic = match selection.ids {
+            Some(_) => failed.topic,
+            None => filters.find_map(TopicFilter::only_pattern),
         };
         let work = Box::pin(self.retry_failed(selection));
         let retried = self

@@ -28,44 +28,7 @@ pub fn receiver(
     destination: Option<&str>,
 ) -> Result<Arc<dyn OutboxDelivery>, ConfigError> {
     let scheme = url.split_once("://").map_or("", |(scheme, _)| scheme);
-    #[cfg(feature = "rabbitmq")]
-    if matches!(scheme, "amqp" | "amqps") {
-        let mut delivery = crate::RabbitMqDelivery::new(url);
-        if let Some(exchange) = destination {
-            delivery = delivery.exchange(exchange);
-        }
-        return Ok(Arc::new(delivery));
-    }
-    #[cfg(feature = "kafka")]
-    if scheme == "kafka" {
-        let mut delivery = crate::KafkaDelivery::new(url.trim_start_matches("kafka://"));
-        if let Some(topic) = destination {
-            delivery = delivery.topic(topic);
-        }
-        return Ok(Arc::new(delivery));
-    }
-    #[cfg(feature = "nats")]
-    if matches!(scheme, "nats" | "tls") {
-        let mut delivery = crate::NatsDelivery::new(url);
-        if let Some(prefix) = destination {
-            delivery = delivery.subject_prefix(prefix);
-        }
-        return Ok(Arc::new(delivery));
-    }
-    #[cfg(feature = "redis")]
-    if matches!(
-        scheme,
-        "redis" | "rediss" | "redis+sentinel" | "rediss+sentinel"
-    ) {
-        let mut delivery = crate::RedisStreamsDelivery::new(url);
-        if let Some(stream) = destination {
-            delivery = delivery.stream(stream);
-        }
-        return Ok(Arc::new(delivery));
-    }
-    // Avoids an unused-variable warning if no broker feature is enabled.
-    let _ = destination;
-    let missing_feature = match scheme {
+    let feature = match scheme {
         "amqp" | "amqps" => "rabbitmq",
         "kafka" => "kafka",
         "nats" | "tls" => "nats",
@@ -76,7 +39,29 @@ pub fn receiver(
             ));
         }
     };
-    Err(ConfigError::new(format!(
-        "cannot deliver to {scheme}:// URLs: rebuild with the Cargo feature `{missing_feature}` of `hare-seaorm`"
-    )))
+    match (feature, destination) {
+        #[cfg(feature = "rabbitmq")]
+        ("rabbitmq", None) => Ok(Arc::new(crate::RabbitMqDelivery::new(url))),
+        #[cfg(feature = "rabbitmq")]
+        ("rabbitmq", Some(name)) => Ok(Arc::new(crate::RabbitMqDelivery::new(url).exchange(name))),
+        #[cfg(feature = "kafka")]
+        ("kafka", _) => {
+            let delivery = crate::KafkaDelivery::new(url.trim_start_matches("kafka://"));
+            Ok(Arc::new(match destination {
+                Some(topic) => delivery.topic(topic),
+                None => delivery,
+            }))
+        }
+        #[cfg(feature = "nats")]
+        ("nats", None) => Ok(Arc::new(crate::NatsDelivery::new(url))),
+        #[cfg(feature = "nats")]
+        ("nats", Some(name)) => Ok(Arc::new(crate::NatsDelivery::new(url).subject_prefix(name))),
+        #[cfg(feature = "redis")]
+        ("redis", None) => Ok(Arc::new(crate::RedisStreamsDelivery::new(url))),
+        #[cfg(feature = "redis")]
+        ("redis", Some(name)) => Ok(Arc::new(crate::RedisStreamsDelivery::new(url).stream(name))),
+        _ => Err(ConfigError::new(format!(
+            "cannot deliver to {scheme}:// URLs: rebuild with the Cargo feature `{feature}` of `hare-seaorm`"
+        ))),
+    }
 }

@@ -20,7 +20,6 @@ use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
 use crate::json::JsonText;
 use crate::store::Store;
 use crate::store::inspect::events::{DeliveredFilter, ListOptions};
-use crate::store::inspect::operations::Operation;
 use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, SearchScope, State};
 use crate::store::inspect::statistics::{
     CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, RetainedRange,
@@ -110,9 +109,8 @@ impl OutboxAdmin {
     #[doc(hidden)]
     pub async fn known_topics(&self) -> Result<BTreeSet<String>, Error> {
         let store = self.store()?;
-        let recent = store
-            .latest_events(&ListOptions::default(), RECENT_EVENTS)
-            .await?;
+        let options = ListOptions::default();
+        let recent = store.latest_events(&options, RECENT_EVENTS).await?;
         let undelivered = store.count_undelivered().await?;
         let recent = recent.into_iter().map(|event| event.topic);
         let undelivered = undelivered.into_iter().map(|counts| counts.topic);
@@ -184,25 +182,15 @@ impl OutboxAdmin {
         &self,
         sequence: i64,
     ) -> Result<Option<ListedEvent>, Error> {
-        let store = self.store()?;
-        let events = store
-            .events_by_sequence(&ListOptions::default(), &[sequence])
-            .await?;
-        Ok(events.into_iter().next())
+        let (store, options) = (self.store()?, ListOptions::default());
+        Ok(store.events_by_sequence(&options, &[sequence]).await?.pop())
     }
 
     /// Counts the events that were written, delivered and dead-lettered in each minute of the last
     /// hour.
     pub(crate) async fn recent_activity(&self) -> Result<RecentActivity, Error> {
         let store = self.store()?;
-        if store.spans_subscriptions() {
-            let mut activity = subscription_activity(&store).await?;
-            // Undispatched events are part of the backlog, but have no rows in subscriptions yet.
-            let undispatched = store.for_outbox().count_pending_by_minute().await?;
-            activity.written.extend(undispatched);
-            return Ok(activity);
-        }
-        if store.subscription().is_some() {
+        if store.spans_subscriptions() || store.subscription().is_some() {
             return subscription_activity(&store).await;
         }
         let retained = store.retained_range().await?;
@@ -231,12 +219,9 @@ impl OutboxAdmin {
             let counts = store.count_written_by_minute(from, below).await?;
             // Sequences are allocated in nearly chronological order, so the scan can stop after a
             // window whose events are all more than an hour old.
-            let is_before_last_hour = !counts.is_empty()
-                && counts
-                    .iter()
-                    .all(|(minute, _)| *minute < minute_an_hour_ago);
+            let newest = counts.iter().map(|(minute, _)| *minute).max();
             written.extend(counts);
-            if is_before_last_hour {
+            if newest.is_some_and(|minute| minute < minute_an_hour_ago) {
                 break;
             }
             below = from;
@@ -254,13 +239,6 @@ impl OutboxAdmin {
                 .await?,
             omits_old_events: false,
         })
-    }
-
-    /// Returns the latest operator actions on this outbox, newest first.
-    pub(crate) async fn recent_operations(&self) -> Result<Vec<Operation>, Error> {
-        let store = self.store()?;
-        let outbox_name = store.name_in_operations().await?;
-        store.recent_operations(&outbox_name).await
     }
 }
 
@@ -302,6 +280,11 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
                 due_since: group.due_since,
             });
         }
+    }
+    if store.spans_subscriptions() {
+        // Undispatched events are part of the backlog, but have no rows in subscriptions yet.
+        let undispatched = store.for_outbox().count_pending_by_minute().await?;
+        activity.written.extend(undispatched);
     }
     Ok(activity)
 }
@@ -383,13 +366,9 @@ async fn search_queue(
     if !use_state_index {
         return search_by_sequence(store, filter, end..below, limit).await;
     }
-    let mut page = SearchPage {
-        // Request one event more than `limit`, to learn whether there is a next page.
-        events: store
-            .search(filter, SearchScope::Undelivered { below }, limit + 1)
-            .await?,
-        ..SearchPage::default()
-    };
+    let (mut page, scope) = (SearchPage::default(), SearchScope::Undelivered { below });
+    // Request one event more than `limit`, to learn whether there is a next page.
+    page.events = store.search(filter, scope, limit + 1).await?;
     page.limit_to(limit);
     Ok(page)
 }

@@ -136,28 +136,18 @@ impl CreateSubscription<'_> {
     }
 
     async fn create(self) -> Result<bool, Error> {
-        let Self {
-            admin,
-            transaction,
-            new,
-            others,
-            abandoned,
-        } = self;
-        let all = [vec![new], others].concat();
+        let (admin, abandoned) = (self.admin, self.abandoned);
+        let all = [vec![self.new], self.others].concat();
         let mut problems = abandoned_problems(&abandoned);
-        problems.extend(
-            all.iter()
-                .flat_map(|new| definition_problems(&new.name, &new.topics)),
-        );
-        let duplicates = all.iter().map(|new| &new.name).duplicates();
-        problems.extend(duplicates.map(|name| {
-            about_subscription(
-                name,
-                "the name is used twice: give each subscription its own",
-            )
-        }));
+        for new in &all {
+            problems.extend(definition_problems(&new.name, &new.topics));
+        }
+        for name in all.iter().map(|new| &new.name).duplicates() {
+            let problem = "the name is used twice: give each subscription its own";
+            problems.push(about_subscription(name, problem));
+        }
         ConfigError::check(problems)?;
-        if let Some(transaction) = transaction {
+        if let Some(transaction) = self.transaction {
             return transaction.run(Change::Create(all, abandoned)).await;
         }
         admin.require_table().await?;
@@ -182,11 +172,8 @@ impl CreateSubscription<'_> {
         for id in ids.clone() {
             let Some(stored) = set.get(id) else { continue };
             let (name, topics) = (&stored.name, quote_list(&stored.topics));
-            admin
-                .record_change(format!(
-                    "Created the subscription {name} with the topics {topics}"
-                ))
-                .await?;
+            let description = format!("Created the subscription {name} with the topics {topics}");
+            admin.record_change(description).await?;
         }
         set.missing(&all)?;
         Ok(ids.contains(&set.require(&all[0].name)?.id))

@@ -242,10 +242,8 @@ impl OutboxAdmin {
         if let Err(error) = set.require_no_switch_back() {
             report.add_problem(error.problems.concat());
         }
-        for warning in Writers::of(&self.table)
-            .topic_warnings(Survey::Store(&store))
-            .await?
-        {
+        let writers = Writers::of(&self.table);
+        for warning in writers.topic_warnings(Survey::Store(&store)).await? {
             report.add_warning(warning);
         }
         Ok(())

@@ -178,9 +178,6 @@ async fn is_paused(store: &Store, awaited: &Awaited, pauses: &[String]) -> Resul
         return Ok(false);
     }
     let mut paused = awaited.clone();
-    paused.filters.push(TopicFilter {
-        included: Some(patterns),
-        ..TopicFilter::default()
-    });
+    paused.filters.push(TopicFilter::including(patterns));
     Ok(store.find_unhandled(&paused).await?.pending.is_some())
 }

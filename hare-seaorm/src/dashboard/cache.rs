@@ -12,6 +12,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use derive_where::derive_where;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -35,6 +36,7 @@ pub(super) fn age() -> Duration {
 }
 
 #[derive(Debug)]
+#[derive_where(Default)]
 pub(super) struct Cache<T>(Mutex<Option<Entry<T>>>);
 
 #[derive(Debug)]
@@ -43,12 +45,6 @@ struct Entry<T> {
     /// When the load began.
     loaded_at: Instant,
     expires_at: Instant,
-}
-
-impl<T> Default for Cache<T> {
-    fn default() -> Self {
-        Self(Mutex::new(None))
-    }
 }
 
 impl<T> Cache<T> {

@@ -16,11 +16,8 @@ const MINUTE_WIDTH: usize = 10;
 
 /// Renders the events per minute: delivered events as bars, and written events as a line.
 pub(super) fn throughput(minutes: &[MinuteStats]) -> Html {
-    let max = minutes
-        .iter()
-        .map(|minute| minute.written.max(minute.delivered))
-        .max()
-        .unwrap_or(0);
+    let peak = |minute: &MinuteStats| minute.written.max(minute.delivered);
+    let max = minutes.iter().map(peak).max().unwrap_or(0);
     let plot = html! {
         @for (index, minute) in minutes.iter().enumerate() {
             @let height = scale(minute.delivered, max);
@@ -49,13 +46,8 @@ pub(super) fn backlog(minutes: &[MinuteStats]) -> Option<Html> {
 /// Renders how long the oldest pending event had been due at the end of each minute.
 pub(super) fn oldest_pending_age(minutes: &[MinuteStats]) -> Html {
     let format_age = |seconds| format_duration(Duration::from_secs(seconds));
-    area_chart(
-        minutes,
-        "Oldest pending",
-        |minute| minute.oldest_age_secs,
-        format_age,
-        "",
-    )
+    let age = |minute: &MinuteStats| minute.oldest_age_secs;
+    area_chart(minutes, "Oldest pending", age, format_age, "")
 }
 
 /// Renders one `value` per minute as a line with the area below it filled.
@@ -74,14 +66,8 @@ fn area_chart(
         path.line d={ "M" (path) } {}
     };
     let tooltip = |minute: &MinuteStats| format_value(value(minute)) + tooltip_suffix;
-    figure_element(
-        minutes,
-        title,
-        Html::default(),
-        &format_value(max),
-        plot,
-        tooltip,
-    )
+    let max_label = format_value(max);
+    figure_element(minutes, title, Html::default(), &max_label, plot, tooltip)
 }
 
 /// Returns SVG path data for a step line with one horizontal segment per value. The caller must

@@ -3,12 +3,7 @@
 //! Numbers are shown exactly as they were written. They are never parsed, because that could lose
 //! digits.
 
-use std::fmt;
-
 use maud::{Html, html};
-use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
 
 use crate::json::{Token, tokens};
 
@@ -59,55 +54,9 @@ fn indented_newline(depth: usize) -> String {
     format!("\n{}", "  ".repeat(depth.min(MAX_INDENT_DEPTH)))
 }
 
-/// The entries of a JSON object in their original order, with unparsed values.
-#[derive(Debug, Default)]
-pub(super) struct JsonObject(Vec<(String, Box<RawValue>)>);
-
-impl<'de> Deserialize<'de> for JsonObject {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct ObjectVisitor;
-        impl<'de> Visitor<'de> for ObjectVisitor {
-            type Value = JsonObject;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<JsonObject, A::Error> {
-                let entries = std::iter::from_fn(|| map.next_entry().transpose());
-                entries.collect::<Result<_, _>>().map(JsonObject)
-            }
-        }
-        deserializer.deserialize_map(ObjectVisitor)
-    }
-}
-
-impl JsonObject {
-    /// Parses `json`. Returns an empty object if the text is not a JSON object.
-    pub(super) fn parse(json: &str) -> Self {
-        serde_json::from_str(json).unwrap_or_default()
-    }
-
-    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &RawValue)> {
-        self.0.iter().map(|(key, value)| (key.as_str(), &**value))
-    }
-
-    /// Returns the entries, with each value converted by [`display_value`].
-    pub(super) fn display_entries(&self) -> impl Iterator<Item = (&str, String)> {
-        self.entries()
-            .map(|(key, value)| (key, display_value(value)))
-    }
-
-    pub(super) fn get(&self, name: &str) -> Option<&RawValue> {
-        self.entries()
-            .find(|(key, _)| *key == name)
-            .map(|(_, value)| value)
-    }
-}
-
 /// Returns the contents of a JSON string, or the JSON text of any other value.
-pub(super) fn display_value(value: &RawValue) -> String {
-    serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned())
+pub(super) fn display_value(json: &str) -> String {
+    serde_json::from_str(json).unwrap_or_else(|_| json.to_owned())
 }
 
 #[cfg(test)]

@@ -120,6 +120,9 @@ use view::{Reply, Scope, View};
 
 const MAX_FORM_BYTES: usize = 64 * 1024;
 
+/// The status and the plain text of the response to a request that is not admitted.
+type Refusal = (StatusCode, &'static str);
+
 /// A function that decides on a request's access.
 type Authorizer<T> = Box<dyn Fn(&Parts) -> T + Send + Sync>;
 
@@ -192,10 +195,8 @@ impl Dashboard {
     /// `hare_history` is shown as an [audit log](crate::admin::OutboxAdmin::is_audit_log), without
     /// a backlog, alerts or actions.
     pub fn tables<T: Into<String>>(mut self, names: impl IntoIterator<Item = T>) -> Self {
-        let outboxes: Vec<_> = names
-            .into_iter()
-            .map(|table| Outbox::new(&self.db, table))
-            .collect();
+        let outbox = |table| Outbox::new(&self.db, table);
+        let outboxes: Vec<_> = names.into_iter().map(outbox).collect();
         if !outboxes.is_empty() {
             self.outboxes = outboxes;
         }
@@ -262,7 +263,7 @@ impl Dashboard {
     /// Returns the request's operator, or `None` for a viewer. Fails with the text of a refusal.
     ///
     /// That text is plain, because the HTML error page shows the names of the outbox tables.
-    fn admit(&self, parts: &Parts) -> Result<Option<String>, &'static str> {
+    fn admit(&self, parts: &Parts) -> Result<Option<String>, Refusal> {
         const HOST: &str = "Host not allowed: the dashboard does not accept the Host header of this request.\n\n\
             To allow this host, add it to `Dashboard::allowed_hosts`. A reverse proxy must forward the \
             original Host header.\n\n\
@@ -271,10 +272,10 @@ impl Dashboard {
         const USER: &str = "Access denied: the application has not admitted this request with \
             `Dashboard::viewer` or `Dashboard::operator`.\n";
         if !hosts::is_allowed(&self.allowed_hosts, parts) {
-            return Err(HOST);
+            return Err((StatusCode::FORBIDDEN, HOST));
         }
         match (self.operator)(parts) {
-            None if !(self.viewer)(parts) => Err(USER),
+            None if !(self.viewer)(parts) => Err((StatusCode::FORBIDDEN, USER)),
             operator => Ok(operator),
         }
     }
@@ -306,14 +307,14 @@ impl Dashboard {
 }
 
 /// Serves a page, or the static asset that the `file` parameter names.
-async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Response {
-    let operator = match dashboard.admit(&parts) {
-        Ok(operator) => operator,
-        Err(refusal) => return (StatusCode::FORBIDDEN, refusal).into_response(),
-    };
+async fn handle_get(
+    State(dashboard): State<Arc<Dashboard>>,
+    parts: Parts,
+) -> Result<Response, Refusal> {
+    let operator = dashboard.admit(&parts)?;
     let params = Params::parse(parts.uri.query().unwrap_or_default());
     if let Some(file) = params.get("file") {
-        return serve_asset(file);
+        return Ok(serve_asset(file));
     }
     let mut view = dashboard.view(&params, operator);
     let result = (params.get("done")).filter(|result| notice::is_unseen(&parts.headers, result));
@@ -322,7 +323,7 @@ async fn handle_get(State(dashboard): State<Arc<Dashboard>>, parts: Parts) -> Re
     if let Some(cookie) = result.and_then(|_| notice::cookie(None)) {
         response.headers_mut().insert(header::SET_COOKIE, cookie);
     }
-    response
+    Ok(response)
 }
 
 /// Handles a form submission.
@@ -330,11 +331,8 @@ async fn handle_post(
     State(dashboard): State<Arc<Dashboard>>,
     parts: Parts,
     body: Body,
-) -> Response {
-    let operator = match dashboard.admit(&parts) {
-        Ok(operator) => operator,
-        Err(refusal) => return (StatusCode::FORBIDDEN, refusal).into_response(),
-    };
+) -> Result<Response, Refusal> {
+    let operator = dashboard.admit(&parts)?;
     let form = to_bytes(body, MAX_FORM_BYTES).await.ok();
     // A browser closes the connection at the second click of a double click, which drops this
     // future. The action must finish anyway, because the second request waits for its result.
@@ -343,18 +341,15 @@ async fn handle_post(
         Ok(reply) => reply,
         Err(error) => match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
-            Err(_) => return StatusCode::SERVICE_UNAVAILABLE.into_response(),
+            Err(_) => return Ok(StatusCode::SERVICE_UNAVAILABLE.into_response()),
         },
     };
     let cookie = match &reply {
         Reply::Redirect(link) => notice::cookie(Params::parse(&link[1..]).get("done")),
         Reply::Html(..) => None,
     };
-    let mut response = to_response(reply);
-    response
-        .headers_mut()
-        .extend(cookie.map(|cookie| (header::SET_COOKIE, cookie)));
-    response
+    let cookie = cookie.map(|cookie| [(header::SET_COOKIE, cookie)]);
+    Ok((cookie, to_response(reply)).into_response())
 }
 
 /// Checks the origin and the user's permission, and performs the action. `form` is `None` if it is
@@ -425,15 +420,11 @@ fn to_response(reply: Reply) -> Response {
 /// Browsers may cache an asset for a day. Pages add the crate's version to the URLs of the
 /// stylesheet and the script, so browsers fetch both again after an upgrade.
 fn serve_asset(name: &str) -> Response {
+    const CSS: &str = "text/css; charset=utf-8";
+    const SCRIPT: &str = "text/javascript; charset=utf-8";
     let (content_type, content) = match name {
-        "dashboard.css" => (
-            "text/css; charset=utf-8",
-            include_str!("assets/dashboard.css"),
-        ),
-        "dashboard.js" => (
-            "text/javascript; charset=utf-8",
-            include_str!("assets/dashboard.js"),
-        ),
+        "dashboard.css" => (CSS, include_str!("assets/dashboard.css")),
+        "dashboard.js" => (SCRIPT, include_str!("assets/dashboard.js")),
         "hare.svg" => ("image/svg+xml", include_str!("assets/hare.svg")),
         _ => return StatusCode::NOT_FOUND.into_response(),
     };

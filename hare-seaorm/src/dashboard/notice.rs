@@ -31,6 +31,7 @@ pub(super) fn render(result: &str) -> Option<Html> {
     let (action, count) = result.split_once('-')?;
     let count: u64 = count.parse().ok()?;
     let events = pluralize(count, "event", "events");
+    let dead_letters = pluralize(count, "dead letter", "dead letters");
     let text: &str = match (action, count) {
         ("retry", 0) => "No events were retried: they are already due or no longer failed",
         ("retry", _) => &format!("Queued {events} for retry"),
@@ -45,10 +46,7 @@ pub(super) fn render(result: &str) -> Option<Html> {
             "No events were dead-lettered: they are in flight or no longer retrying"
         }
         ("dead_letter", _) => &format!("Dead-lettered {events}"),
-        ("delete", _) => &format!(
-            "Deleted {}",
-            pluralize(count, "dead letter", "dead letters")
-        ),
+        ("delete", _) => &format!("Deleted {dead_letters}"),
         ("cancel", _) => "Scheduled event cancelled",
         ("resend", _) => "Event queued. A relay sends it again",
         ("pause", _) => "Topic paused. Relays stop claiming its events within a second",

@@ -48,10 +48,8 @@ impl Outbox {
         covers_subscriptions: bool,
     ) -> Result<Arc<OutboxStats>, Error> {
         let id = admin.store()?.subscription().map(|selected| selected.id);
-        let cache = self.stats_cache(id);
-        cache
-            .get_or_load(OutboxStats::load(admin, covers_subscriptions))
-            .await
+        let load = OutboxStats::load(admin, covers_subscriptions);
+        self.stats_cache(id).get_or_load(load).await
     }
 
     fn stats_cache(&self, subscription_id: Option<i64>) -> Arc<Cache<OutboxStats>> {

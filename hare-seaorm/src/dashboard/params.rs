@@ -17,6 +17,9 @@ use uuid::Uuid;
 /// request can have several markers.
 const QUOTED: &str = "quoted";
 
+/// The name and the value of a parameter.
+pub(super) type Param<'a> = (&'a str, &'a str);
+
 /// The decoded name-value pairs of a query string or a form.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Params(Vec<(String, String)>);
@@ -31,11 +34,8 @@ impl Params {
         let mut pairs: Vec<(String, String)> = form_urlencoded::parse(text.as_bytes())
             .map(|(name, value)| (name.into_owned(), value.trim().to_owned()))
             .collect();
-        let quoted_names: HashSet<String> = pairs
-            .iter()
-            .filter(|(name, _)| name == QUOTED)
-            .map(|(_, value)| value.clone())
-            .collect();
+        let markers = pairs.iter().filter(|(name, _)| name == QUOTED);
+        let quoted_names: HashSet<String> = markers.map(|(_, value)| value.clone()).collect();
         for (name, value) in &mut pairs {
             // Decode a marked value only if it is a JSON string. The marker is a hidden input, so
             // the form still sends it after the user has replaced the quoted value with plain text.
@@ -97,14 +97,14 @@ pub(super) fn quote_if_needed(value: &str) -> String {
 
 /// Returns the marker `quoted=<name>` as a name-value pair, or `None` if `value` needs no quotes.
 /// The marker tells [`Params::parse`] to undo [`quote_if_needed`] for the field `name`.
-pub(super) fn quote_marker<'a>(name: &'a str, value: &str) -> Option<(&'a str, &'a str)> {
+pub(super) fn quote_marker<'a>(name: &'a str, value: &str) -> Option<Param<'a>> {
     needs_quotes(value).then_some((QUOTED, name))
 }
 
 /// Returns the parameters to send for `pairs`. Omits empty values, and sends a value that needs
 /// quotes as a JSON string with a `quoted` marker.
 pub(super) fn outgoing_params<'a>(
-    pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    pairs: impl IntoIterator<Item = Param<'a>>,
 ) -> Vec<(&'a str, String)> {
     let mut params = Vec::new();
     for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
@@ -117,7 +117,7 @@ pub(super) fn outgoing_params<'a>(
 }
 
 /// Returns a relative link, `?name=value&...`, with these parameters. Omits empty values.
-pub(super) fn query_link<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+pub(super) fn query_link<'a>(pairs: impl IntoIterator<Item = Param<'a>>) -> String {
     let mut link = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
     link.extend_pairs(outgoing_params(pairs)).finish()
 }

@@ -7,8 +7,9 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::format::{preview, truncated};
-use super::json::{JsonObject, display_value};
+use super::json::display_value;
 use crate::capture::OperationFormat;
+use crate::json::OrderedObject;
 
 /// The number of fields in the summary of an insert, a delete or a snapshot.
 const MAX_SUMMARY_FIELDS: usize = 3;
@@ -29,9 +30,9 @@ pub(super) struct CapturedChange {
     /// The names of the fields that the payload lists as changed.
     changed: Vec<String>,
     /// The old row. An update has it only if its entity captures old rows.
-    pub(super) before: Option<JsonObject>,
+    pub(super) before: Option<OrderedObject>,
     /// The new row. A delete has none.
-    after: Option<JsonObject>,
+    after: Option<OrderedObject>,
 }
 
 /// The old and new value of one field, as display text. A value is `None` if the payload does not
@@ -47,10 +48,8 @@ pub(super) struct FieldDiff {
 impl FieldDiff {
     /// Returns the new value, or the old value if there is no new one, as after a delete.
     pub(super) fn latest_value(&self) -> &str {
-        self.after
-            .as_deref()
-            .or(self.before.as_deref())
-            .unwrap_or("")
+        let latest = self.after.as_ref().or(self.before.as_ref());
+        latest.map_or("", String::as_str)
     }
 }
 
@@ -59,61 +58,45 @@ impl CapturedChange {
     /// a captured change.
     pub(super) fn parse(payload: &str) -> Option<Self> {
         let mut envelope: RawEnvelope = serde_json::from_str(payload).ok()?;
-        let is_cloud_event = envelope.contains_key("specversion");
-        if is_cloud_event {
+        if envelope.contains_key("specversion") {
             envelope = parse_entry(&envelope, "data")?;
         }
         if !envelope.contains_key("pk") {
             return None;
         }
         let operation: String = parse_entry(&envelope, "operation")?;
+        let image = |key| OrderedObject::parse(envelope.get(key)?.get());
         Some(Self {
             model: parse_entry(&envelope, "model")?,
             operation: OperationFormat::parse(&operation)
                 .map_or(operation, |known| known.to_string()),
             changed: parse_entry(&envelope, "changed").unwrap_or_default(),
-            before: parse_entry(&envelope, "before"),
-            after: parse_entry(&envelope, "after"),
+            before: image("before"),
+            after: image("after"),
         })
     }
 
     /// Returns a diff for every field of the new row, or of the old row if there is no new one.
     /// Unchanged fields are included.
+    ///
+    /// Values are compared as JSON text. If either is missing, the payload's `changed` list decides
+    /// whether the field changed.
     pub(super) fn field_diffs(&self) -> Vec<FieldDiff> {
-        match (&self.before, &self.after) {
-            (old_row, Some(new_row)) => new_row
-                .entries()
-                .map(|(name, after)| {
-                    let before = old_row.as_ref().and_then(|row| row.get(name));
-                    self.field_diff(name, before, Some(after))
-                })
-                .collect(),
-            (Some(old_row), None) => old_row
-                .entries()
-                .map(|(name, before)| self.field_diff(name, Some(before), None))
-                .collect(),
-            (None, None) => Vec::new(),
-        }
-    }
-
-    /// Compares a field's values as JSON text. If either value is missing, the payload's `changed`
-    /// list decides whether the field changed.
-    fn field_diff(
-        &self,
-        name: &str,
-        before: Option<&RawValue>,
-        after: Option<&RawValue>,
-    ) -> FieldDiff {
-        let is_changed = match (before, after) {
-            (Some(before), Some(after)) => before.get() != after.get(),
-            _ => self.changed.iter().any(|changed| changed == name),
+        let diff = |(name, value): &(String, String)| {
+            let (before, after) = match (&self.before, &self.after) {
+                (_, None) => (Some(&**value), None),
+                (old, Some(_)) => (old.as_ref().and_then(|row| row.get(name)), Some(&**value)),
+            };
+            let differs = before.zip(after).map(|(before, after)| before != after);
+            FieldDiff {
+                name: name.clone(),
+                before: before.map(display_value),
+                after: after.map(display_value),
+                is_changed: differs.unwrap_or_else(|| self.changed.contains(name)),
+            }
         };
-        FieldDiff {
-            name: name.to_owned(),
-            before: before.map(display_value),
-            after: after.map(display_value),
-            is_changed,
-        }
+        let row = self.after.as_ref().or(self.before.as_ref());
+        row.iter().flat_map(|row| &row.0).map(diff).collect()
     }
 
     /// Renders the first few fields of the row on one line.

@@ -4,6 +4,7 @@
 //! The queries read a bounded number of rows, so on a large table the statistics may be partial.
 
 use std::cmp::Reverse;
+use std::iter::chain;
 use std::time::Duration;
 
 use sea_orm::prelude::DateTimeUtc;
@@ -15,8 +16,7 @@ use crate::event::outage::Outage;
 use crate::event::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::inspect::statistics::{
-    CountsByMinute, ErrorGroup, FinishedCount, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS,
-    UndeliveredCounts,
+    CountsByMinute, ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, UndeliveredCounts,
 };
 
 /// A topic or a subscription is *overdue* once its oldest pending event has been due for this long.
@@ -76,9 +76,7 @@ impl OutboxStats {
     ) -> Result<Self, Error> {
         let subscriptions = covers_subscriptions.then(|| admin.across_subscriptions());
         let mut stores = vec![admin.store()?];
-        if let Some(subscriptions) = &subscriptions {
-            stores.push(subscriptions.store()?);
-        }
+        stores.extend(subscriptions.as_ref().map(OutboxAdmin::store).transpose()?);
         let (mut topics, mut top_errors, mut pending) = (Vec::new(), Vec::new(), 0);
         for store in &stores {
             topics.extend(store.count_undelivered().await?);
@@ -86,11 +84,8 @@ impl OutboxStats {
         }
         topics.sort_by_key(urgency);
         let outages = load_outages(&stores[0]).await?;
-        let activity = subscriptions
-            .as_ref()
-            .unwrap_or(admin)
-            .recent_activity()
-            .await?;
+        let widest = subscriptions.as_ref().unwrap_or(admin);
+        let activity = widest.recent_activity().await?;
         for store in &stores {
             pending += store.count_pending().await?;
         }
@@ -144,10 +139,8 @@ impl OutboxStats {
 
 /// Returns up to [`MAX_OUTAGES`] outages among the first pending events of one queue.
 pub(super) async fn load_outages(store: &Store) -> Result<Vec<Outage>, Error> {
-    let all = TopicFilter::default();
-    let mut outages = store
-        .find_outages(&all, Some(MAX_SCANNED_EVENTS + 1))
-        .await?;
+    let (all, limit) = (TopicFilter::default(), Some(MAX_SCANNED_EVENTS + 1));
+    let mut outages = store.find_outages(&all, limit).await?;
     outages.truncate(MAX_OUTAGES);
     Ok(outages)
 }
@@ -183,23 +176,18 @@ impl LastHour {
         let now_secs = activity.retained.now.timestamp();
         let current_minute = now_secs / 60;
         let minute_an_hour_ago = current_minute - 60;
-        let delivered = to_minute_counts(&activity.delivered);
-        let dead_lettered = to_minute_counts(&activity.dead);
+        let [delivered, dead_lettered] = [&activity.delivered, &activity.dead]
+            .map(|groups| groups.iter().map(|it| (it.minute, it.events)).collect());
 
         // Omit the minutes before `retained.since`, the oldest delivery that is still in the table.
         // Cleanup may have deleted the events of those minutes, so their counts could be too low.
         // If the table has no delivered event, omit every minute.
-        let retained_from = activity
-            .retained
-            .since
-            .map_or(current_minute + 1, |since| since.timestamp() / 60);
-        let counted_from = activity
-            .written_from
-            .max(first_fully_counted_minute(&delivered, minute_an_hour_ago))
-            .max(first_fully_counted_minute(
-                &dead_lettered,
-                minute_an_hour_ago,
-            ));
+        let since = activity.retained.since;
+        let retained_from = since.map_or(current_minute + 1, |since| since.timestamp() / 60);
+        let counted_from = [&delivered, &dead_lettered]
+            .map(|counts| first_fully_counted_minute(counts, minute_an_hour_ago))
+            .into_iter()
+            .fold(activity.written_from, i64::max);
         let first_minute = counted_from.max(retained_from).max(minute_an_hour_ago + 1);
 
         let mut pending = (!is_capped(pending_now)).then_some(pending_now);
@@ -217,10 +205,7 @@ impl LastHour {
             // Move `due_since` and `pending` back to the start of this minute. The events that were
             // delivered or dead-lettered during the minute become pending again. The events that
             // were written during the minute are subtracted.
-            due_since = activity
-                .delivered
-                .iter()
-                .chain(&activity.dead)
+            due_since = chain(&activity.delivered, &activity.dead)
                 .filter(|group| group.minute == epoch_minute)
                 .filter_map(|group| group.due_since)
                 .chain(due_since)
@@ -235,14 +220,6 @@ impl LastHour {
             is_truncated: counted_from > minute_an_hour_ago + 1,
         }
     }
-}
-
-/// Returns the `(epoch minute, event count)` pair of each group.
-fn to_minute_counts(groups: &[FinishedCount]) -> CountsByMinute {
-    groups
-        .iter()
-        .map(|group| (group.minute, group.events))
-        .collect()
 }
 
 /// Returns the first epoch minute for which `counts` includes every event.
@@ -263,16 +240,13 @@ fn first_fully_counted_minute(counts: &CountsByMinute, minute_an_hour_ago: i64) 
 /// Sums all entries for that minute. `counts` may combine the results of several queries, so a
 /// minute can occur more than once.
 fn events_in(counts: &CountsByMinute, epoch_minute: i64) -> u64 {
-    counts
-        .iter()
-        .filter(|(minute, _)| *minute == epoch_minute)
-        .map(|(_, events)| events)
-        .sum()
+    let matching = counts.iter().filter(|(minute, _)| *minute == epoch_minute);
+    matching.map(|(_, events)| events).sum()
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::store::inspect::statistics;
+    use crate::store::inspect::statistics::{self, FinishedCount};
 
     use super::*;
 

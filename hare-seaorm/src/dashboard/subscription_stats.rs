@@ -6,6 +6,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use sea_orm::{EnumIter, Iterable};
+
 use super::stats::{MAX_OUTAGES, OVERDUE_AFTER, load_outages};
 use crate::admin::OutboxAdmin;
 use crate::error::Error;
@@ -17,8 +19,8 @@ use crate::store::check::survey::Survey;
 use crate::store::subscriptions::SubscriptionBacklog;
 use crate::store::subscriptions::summary::SubscriptionFailures;
 
-/// A state of a subscription that an operator should know about.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A state of a subscription that an operator should know about. The most urgent come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter)]
 pub(super) enum Condition {
     /// No relay has served it for a minute.
     Unserved,
@@ -37,21 +39,6 @@ pub(super) enum Condition {
     Starting,
     /// A relay has disabled it, so it gets no events.
     Disabled,
-}
-
-impl Condition {
-    /// All conditions, most urgent first.
-    pub(super) const ALL: [Self; 9] = [
-        Self::Unserved,
-        Self::StartFailed,
-        Self::Unavailable,
-        Self::DeadLetters,
-        Self::Lagging,
-        Self::Retrying,
-        Self::Paused,
-        Self::Starting,
-        Self::Disabled,
-    ];
 }
 
 /// One subscription and its backlog.
@@ -89,9 +76,9 @@ impl SubscriptionState {
 
     /// Returns the sort key: its conditions, then the most dead letters. The lag is left out,
     /// because it would reorder the rows at each refresh.
-    fn urgency(&self) -> Reverse<([bool; Condition::ALL.len()], u64)> {
-        let conditions = Condition::ALL.map(|condition| self.has(condition));
-        Reverse((conditions, self.backlog.dead_lettered))
+    fn urgency(&self) -> Reverse<(Vec<bool>, u64)> {
+        let conditions = Condition::iter().map(|condition| self.has(condition));
+        Reverse((conditions.collect(), self.backlog.dead_lettered))
     }
 }
 
@@ -132,7 +119,7 @@ impl SubscriptionStats {
                 stored,
             })
         }));
-        subscriptions.sort_by(|a, b| (a.urgency(), a.name()).cmp(&(b.urgency(), b.name())));
+        subscriptions.sort_by_cached_key(|state| (state.urgency(), state.stored.name.clone()));
         let mut inspected = 0;
         for state in &mut subscriptions {
             if inspected < MAX_OUTAGES && state.has(Condition::Unavailable) {

@@ -1,13 +1,16 @@
 //! The context of one request, and the layout, links and error pages that all pages share.
 
+use std::sync::Arc;
+
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Html, html};
 use uuid::Uuid;
 
 use super::outbox::Outbox;
-use super::params::{Params, needs_quotes, outgoing_params, query_link};
+use super::params::{Param, Params, needs_quotes, outgoing_params, query_link};
+use super::stats::OutboxStats;
 use super::widgets::{TextInput, link_button, nav_link};
-use crate::admin::OutboxAdmin;
+use crate::admin::{OutboxAdmin, ShownEvent};
 use crate::error::{ConfigError, Error};
 use crate::event::subscription::SubscriptionRef;
 use crate::logs::Chain;
@@ -85,11 +88,9 @@ impl View<'_> {
     /// Returns an error page if the outbox or the subscription does not exist, or if a query fails.
     pub(super) async fn select_scope(&mut self) -> Option<Reply> {
         if (self.params.get("outbox")).is_some_and(|name| name != self.outbox.table) {
-            return Some(self.error_page(
-                StatusCode::NOT_FOUND,
-                "Outbox not found",
-                "This dashboard does not include the requested outbox. No changes were made.",
-            ));
+            let text =
+                "This dashboard does not include the requested outbox. No changes were made.";
+            return Some(self.error_page(StatusCode::NOT_FOUND, "Outbox not found", text));
         }
         match self.admin.verified(Needs::DASHBOARD).await {
             Ok(_) => {}
@@ -173,12 +174,23 @@ impl View<'_> {
         self.scope == Scope::AllSubscriptions
     }
 
+    /// Returns the statistics of the selected queue, which may come from the cache.
+    pub(super) async fn stats(&self) -> Result<Arc<OutboxStats>, Error> {
+        let covers_subscriptions = self.covers_subscriptions();
+        self.outbox.stats(&self.admin, covers_subscriptions).await
+    }
+
+    /// Returns the event of the selected queue whose id is in the `event` parameter.
+    pub(super) async fn requested_event(&self) -> Result<Option<ShownEvent>, Error> {
+        match self.params.get_parsed("event") {
+            Some(id) => self.admin.show_in_queue(id).await,
+            None => Ok(None),
+        }
+    }
+
     /// Returns a link to the page of the selected outbox or subscription that the query parameters
     /// in `pairs` select. If `pairs` is empty, the link leads to the overview.
-    pub(super) fn link<'a>(
-        &'a self,
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> String {
+    pub(super) fn link<'a>(&'a self, pairs: impl IntoIterator<Item = Param<'a>>) -> String {
         self.outbox_link(self.subscription_param().into_iter().chain(pairs))
     }
 
@@ -186,7 +198,7 @@ impl View<'_> {
     pub(super) fn subscription_link<'a>(
         &'a self,
         name: &'a str,
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+        pairs: impl IntoIterator<Item = Param<'a>>,
     ) -> String {
         self.outbox_link([(SUBSCRIPTION, name)].into_iter().chain(pairs))
     }
@@ -195,7 +207,7 @@ impl View<'_> {
     pub(super) fn queue_link<'a>(
         &'a self,
         name: Option<&'a str>,
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+        pairs: impl IntoIterator<Item = Param<'a>>,
     ) -> String {
         match name {
             Some(name) => self.subscription_link(name, pairs),
@@ -204,19 +216,13 @@ impl View<'_> {
     }
 
     /// Like [`link`](Self::link), but for the whole outbox even if a subscription is selected.
-    pub(super) fn outbox_link<'a>(
-        &'a self,
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> String {
+    pub(super) fn outbox_link<'a>(&'a self, pairs: impl IntoIterator<Item = Param<'a>>) -> String {
         query_link(self.outbox_param(self.outbox).into_iter().chain(pairs))
     }
 
-    /// Returns a link to the list of events with these filters.
-    pub(super) fn events_link<'a>(
-        &'a self,
-        filters: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> String {
-        self.link([("show", "events")].into_iter().chain(filters))
+    /// Returns a link to the list of events with the filters in `pairs`.
+    pub(super) fn events_link<'a>(&'a self, pairs: impl IntoIterator<Item = Param<'a>>) -> String {
+        self.link([("show", "events")].into_iter().chain(pairs))
     }
 
     /// Returns the parameter that selects `outbox`, or `None` for the dashboard's first outbox,
@@ -326,6 +332,12 @@ impl View<'_> {
     pub(super) fn page(&self, tab: Tab, title: &str, body: Html) -> Reply {
         let status = self.problem.unwrap_or(StatusCode::OK);
         Reply::Html(status, self.layout(tab, title, body))
+    }
+
+    /// Returns a page that asks the operator to confirm an action.
+    pub(super) fn dialog(&self, title: &str, heading: &str, content: Html) -> Reply {
+        let body = html! { section.message { h1 { (heading) } (content) } };
+        self.page(Tab::None, title, body)
     }
 
     /// Wraps `body` in the document head, the header and the navigation.

@@ -19,17 +19,10 @@ const MAX_CHANGES_ON_OVERVIEW: usize = 10;
 
 /// Renders the overview of an audit log table: a summary and the latest changes.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let store = view.admin.store()?;
-    let recorded = view
-        .outbox
-        .audit_log_cache
-        .get_or_load(store.count_recorded())
-        .await?;
+    let (admin, cache) = (&view.admin, &view.outbox.audit_log_cache);
+    let recorded = cache.get_or_load(admin.store()?.count_recorded()).await?;
     let unfiltered = SearchFilter::default();
-    let latest = view
-        .admin
-        .search(&unfiltered, MAX_CHANGES_ON_OVERVIEW)
-        .await?;
+    let latest = admin.search(&unfiltered, MAX_CHANGES_ON_OVERVIEW).await?;
     let now = Utc::now();
     let body = html! {
         h1.hidden { "Overview" }

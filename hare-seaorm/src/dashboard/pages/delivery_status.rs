@@ -17,12 +17,9 @@ use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
 pub(super) struct UndeliveredEvent<'a> {
     pub(super) id: Uuid,
     pub(super) attempts: i32,
-    /// Whether the relay last postponed the event without counting an attempt.
-    pub(super) is_deferred: bool,
-    /// Whether its last send found the receiver unavailable.
-    pub(super) has_outage: bool,
-    /// The last error to show. `None` if there is none, or if the caller shows it itself.
     pub(super) last_error: Option<&'a str>,
+    /// False if the caller shows the last error itself.
+    pub(super) shows_error: bool,
     pub(super) waits_for: &'a WaitsFor,
 }
 
@@ -36,16 +33,13 @@ pub(super) fn explain_status(
 ) -> Html {
     let id = event.id.to_string();
     let attempts = u64::try_from(event.attempts).unwrap_or(0);
-    let error = last_error(event.last_error);
-    let delete_params = [("act", "delete"), ("state", "dead"), ("event", &id)];
-    let dead_letter_params = [
-        ("act", "dead_letter"),
-        ("state", "retrying"),
-        ("event", &id),
-    ];
-    let dead_letter_button = view.action_button("Dead-letter\u{2026}", &dead_letter_params);
+    let error = last_error(event.last_error.filter(|_| event.shows_error));
+    let (is_deferred, has_outage) = (is_deferral(event.last_error), is_outage(event.last_error));
+    let params = |action, state| [("act", action), ("state", state), ("event", id.as_str())];
+    let dead_letter_button =
+        view.action_button("Dead-letter\u{2026}", &params("dead_letter", "retrying"));
     // A retry that is already due has no backoff to skip, but can still become a dead letter.
-    let is_due_retry = (attempts > 0 || event.is_deferred || event.has_outage)
+    let is_due_retry = (attempts > 0 || is_deferred || has_outage)
         && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
     let attempts_text = pluralize(attempts, "attempt", "attempts");
     html! {
@@ -58,13 +52,13 @@ pub(super) fn explain_status(
                 }
                 div.acts {
                     (view.retry_button("Retry", "dead", &id))
-                    (view.action_button("Delete\u{2026}", &delete_params))
+                    (view.action_button("Delete\u{2026}", &params("delete", "dead")))
                 }
             }
-            WaitsFor::Time { due_at } if event.is_deferred || attempts > 0 => {
+            WaitsFor::Time { due_at } if is_deferred || attempts > 0 => {
                 (error)
                 p {
-                    @if event.is_deferred {
+                    @if is_deferred {
                         "The receiver cannot take this event yet."
                     } @else {
                         (attempts_text) " failed."
@@ -91,7 +85,7 @@ pub(super) fn explain_status(
             WaitsFor::Earlier { event, waits_for } => {
                 (explain_blocked(view, event, waits_for, now))
             }
-            WaitsFor::Relay if event.has_outage => {
+            WaitsFor::Relay if has_outage => {
                 (error)
                 p {
                     "The receiver is unavailable. A running relay probes it, and delivers this \
@@ -101,7 +95,7 @@ pub(super) fn explain_status(
             WaitsFor::Relay => p { (explain_unclaimed(view)) },
         }
         @if is_due_retry && view.operator.is_some() {
-            div.acts { @if event.has_outage { (probe_button(view, None)) } (dead_letter_button) }
+            div.acts { @if has_outage { (probe_button(view, None)) } (dead_letter_button) }
         }
     }
 }
@@ -121,9 +115,8 @@ fn explain_blocked(
     let blocking_event = UndeliveredEvent {
         id: earlier.id,
         attempts: earlier.attempts,
-        is_deferred: is_deferral(error),
-        has_outage: is_outage(error),
-        last_error: None,
+        last_error: error,
+        shows_error: false,
         waits_for,
     };
     let link = view.link([("event", earlier.id.to_string().as_str())]);

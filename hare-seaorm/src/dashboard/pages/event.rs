@@ -5,7 +5,6 @@ use axum::http::StatusCode;
 use chrono::Utc;
 use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
-use uuid::Uuid;
 
 use super::delivery_status::{UndeliveredEvent, explain_status};
 use super::event_cancellation;
@@ -16,12 +15,13 @@ use crate::admin::{ShownEvent, WaitsFor};
 use crate::dashboard::format::{
     absolute_time, format_latency, pluralize, preview, relative_time, truncated,
 };
-use crate::dashboard::json::{JsonObject, display_value, pretty_print};
+use crate::dashboard::json::{display_value, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::event::transaction;
+use crate::json::OrderedObject;
 use crate::logs::redaction::redact;
 use crate::outbox::{self, Status};
 use crate::store::inspect::search::{Cursor, SearchFilter};
@@ -46,11 +46,7 @@ const TRANSACTION_MARGIN: i64 = 1_000;
 
 /// Renders the event whose id is in the `event` parameter, or a `404 Not Found` page.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let shown = match view.params.get_parsed::<Uuid>("event") {
-        Some(id) => view.admin.show_in_queue(id).await?,
-        None => None,
-    };
-    let Some(shown) = shown else {
+    let Some(shown) = view.requested_event().await? else {
         let text = match view.subscription() {
             Some(_) => {
                 "This subscription has no event with this id. The event may not have been dispatched \
@@ -72,11 +68,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         SubscriptionSet::default()
     };
     let statuses = subscription_statuses(view, &shown, &subscriptions, now).await?;
-    let is_undelivered = shown.waits_for.is_some()
-        || shown
-            .subscriptions
-            .iter()
-            .any(|state| state.status != Status::Published);
+    let is_awaited = (shown.subscriptions.iter()).any(|state| state.status != Status::Published);
+    let is_undelivered = shown.waits_for.is_some() || is_awaited;
     let body = html! {
         // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
         // status can still change.
@@ -156,17 +149,9 @@ async fn transaction_section(view: &View<'_>, event: &outbox::Model) -> Result<H
     };
     let (_, newest) = view.admin.store()?.sequence_range().await?;
     let start = event.sequence.saturating_add(TRANSACTION_MARGIN);
-    let below = if start <= newest {
-        start.to_string()
-    } else {
-        String::new()
-    };
-    let id = id.to_string();
-    let params = [
-        ("show", "events"),
-        (TRANSACTION, id.as_str()),
-        ("below", below.as_str()),
-    ];
+    let below = (start <= newest).then(|| start.to_string());
+    let (id, below) = (id.to_string(), below.as_deref().unwrap_or_default());
+    let params = [("show", "events"), (TRANSACTION, &id), ("below", below)];
     Ok(html! {
         section {
             h2 { "Transaction" }
@@ -208,9 +193,8 @@ fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateT
     let event = UndeliveredEvent {
         id: shown.event.id,
         attempts: shown.event.attempts,
-        is_deferred: is_deferral(shown.event.last_error.as_deref()),
-        has_outage: has_outage(shown),
         last_error: shown.event.last_error.as_deref(),
+        shows_error: true,
         waits_for,
     };
     html! {
@@ -265,10 +249,7 @@ fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
     let mut steps = vec![TimelineStep::new("", "Written", Some(event.created_at))];
     steps.extend(failure_steps(shown));
     if let Some(published_at) = event.published_at {
-        let note = format!(
-            "{} after it was written",
-            format_latency(event.created_at, published_at)
-        );
+        let note = format_latency(event.created_at, published_at) + " after it was written";
         let step = if is_dispatched(event.leased_by.as_deref()) {
             TimelineStep::new("", "Dispatched", Some(published_at))
         } else {
@@ -282,10 +263,8 @@ fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
             Some(_) if event.releases_key => "Does not block its ordering key",
             Some(_) => "Blocks its ordering key",
         };
-        steps.push(
-            TimelineStep::new("bad", "Became a dead letter", Some(dead_lettered_at))
-                .with_note(note),
-        );
+        let step = TimelineStep::new("bad", "Became a dead letter", Some(dead_lettered_at));
+        steps.push(step.with_note(note));
     }
     steps.extend(next_step(shown));
     html! {
@@ -309,10 +288,8 @@ fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
 /// Returns the timeline steps for the event's latest failed attempts, oldest first.
 fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
     let mut steps = Vec::new();
-    let omitted = shown
-        .failed_attempts
-        .len()
-        .saturating_sub(MAX_ATTEMPTS_SHOWN);
+    let failures = &shown.failed_attempts;
+    let omitted = failures.len().saturating_sub(MAX_ATTEMPTS_SHOWN);
     if omitted > 0 {
         let attempts = pluralize(omitted as u64, "earlier attempt", "earlier attempts");
         let hint = "Run `hare-outbox show` with this event's id to list every attempt.";
@@ -320,7 +297,7 @@ fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
     }
 
     let mut previous_error = None;
-    for attempt in shown.failed_attempts.iter().skip(omitted) {
+    for attempt in &failures[omitted..] {
         let label = format!("Attempt {} failed", attempt.number);
         let error = Some(attempt.error.as_str());
         // Consecutive attempts with the same error show it only once.
@@ -386,21 +363,16 @@ fn truncation_note(total: usize) -> Html {
 /// Renders the fields of a captured change. If only some fields changed, the unchanged fields are
 /// collapsed.
 fn change_section(change: &CapturedChange) -> Html {
-    let (changed, unchanged): (Vec<_>, Vec<_>) = change
-        .field_diffs()
-        .into_iter()
-        .partition(|field| field.is_changed);
+    let fields = change.field_diffs().into_iter();
+    let (changed, unchanged): (Vec<_>, Vec<_>) = fields.partition(|field| field.is_changed);
     let operation = match change.operation.as_str() {
         "insert" => "inserted",
         "update" => "updated",
         "delete" => "deleted",
         _ => "snapshot",
     };
-    let summary = pluralize(
-        unchanged.len() as u64,
-        "unchanged field",
-        "unchanged fields",
-    );
+    let count = unchanged.len() as u64;
+    let summary = pluralize(count, "unchanged field", "unchanged fields");
     html! {
         section {
             h2 { (preview(&change.model)) " " (operation) }
@@ -469,8 +441,8 @@ fn payload_section(event: &outbox::Model) -> Html {
 
 /// Renders a section with the event's headers, and one with its id, sequence and keys.
 fn metadata_sections(view: &View<'_>, event: &outbox::Model) -> Html {
-    let headers = JsonObject::parse(event.headers.as_str());
-    let count = headers.entries().count();
+    let headers = OrderedObject::parse(event.headers.as_str()).unwrap_or_default();
+    let count = headers.0.len();
     html! {
         section {
             h2 { "Headers" }
@@ -478,7 +450,7 @@ fn metadata_sections(view: &View<'_>, event: &outbox::Model) -> Html {
                 p.soft { "No headers. Use " code { "with_context" } " to record a user or reason." }
             } @else {
                 dl {
-                    @for (name, value) in headers.entries().take(MAX_FIELDS_SHOWN) {
+                    @for (name, value) in headers.0.iter().take(MAX_FIELDS_SHOWN) {
                         @let text = truncated(&display_value(value));
                         dt { (truncated(name)) }
                         dd {

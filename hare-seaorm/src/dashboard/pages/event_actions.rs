@@ -17,7 +17,7 @@ use crate::dashboard::format::{error_preview, format_number, pluralize};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::error::Error;
 use crate::outbox;
 use crate::store::inspect::search::State;
@@ -41,10 +41,8 @@ async fn single_event(
         return Ok(None);
     };
     let queue = view.admin.for_queue(event.subscription.as_ref());
-    Ok(queue
-        .show_in_queue(event.id)
-        .await?
-        .map(|shown| shown.event))
+    let shown = queue.show_in_queue(event.id).await?;
+    Ok(shown.map(|shown| shown.event))
 }
 
 /// Counts the events that the selected dead letters block. It stops above [`MAX_BLOCKED_EVENTS`].
@@ -124,11 +122,7 @@ async fn confirmation_page(
         State::Dead => pluralize(count, "dead letter", "dead letters"),
         _ => pluralize(count, "failed event", "failed events"),
     };
-    let action_name = match selection.action {
-        BulkAction::Delete => "delete",
-        BulkAction::Retry => "retry",
-        BulkAction::DeadLetter => "dead_letter",
-    };
+    let action_name = view.params.get("act").unwrap_or_default();
     let (title, consequences) = match (selection.action, selection.state) {
         (BulkAction::Delete, _) => (
             format!("Delete {events}"),
@@ -157,51 +151,41 @@ async fn confirmation_page(
         BulkAction::Retry | BulkAction::DeadLetter => 0,
     };
     let body = html! {
-        section.message {
-            h1 { (title) "?" }
-            @if let Some(note) = note { p.done { (note) } }
-            @match &event {
-                Some(event) => (event_summary(event)),
-                None if selection.mode == Mode::Rows => p { "This applies to the selected rows." },
-                None => (filter_summary(view)),
-            }
-            @if selection.is_truncated {
-                p {
-                    "More than " (format_number(MAX_EVENTS_PER_ACTION as u64))
-                    " events match. Only the newest are selected. Repeat the action for the rest."
-                }
-            }
-            @if blocked > 0 { (blocked_events_warning(view, selection, blocked)) }
-            p { (consequences) }
-            (affected_subscriptions(view, selection.action, &queues))
-            form method="post" {
-                (confirmed_fields(view, selection, action_name))
-                button.danger[selection.action != BulkAction::Retry] { (title) }
-                (cancel_button(view))
+        @if let Some(note) = note { p.done { (note) } }
+        @match &event {
+            Some(event) => (event_summary(event)),
+            None if selection.mode == Mode::Rows => p { "This applies to the selected rows." },
+            None => (filter_summary(view)),
+        }
+        @if selection.is_truncated {
+            p {
+                "More than " (format_number(MAX_EVENTS_PER_ACTION as u64))
+                " events match. Only the newest are selected. Repeat the action for the rest."
             }
         }
+        @if blocked > 0 { (blocked_events_warning(view, selection, blocked)) }
+        p { (consequences) }
+        (affected_subscriptions(view, selection.action, &queues))
+        form method="post" {
+            (confirmed_fields(view, selection, action_name))
+            button.danger[selection.action != BulkAction::Retry] { (title) }
+            (cancel_button(view))
+        }
     };
-    Ok(view.page(Tab::None, &title, body))
+    Ok(view.dialog(&title, &format!("{title}?"), body))
 }
 
 /// Renders the hidden inputs of a form that applies `action` to `selection`.
 fn confirmed_fields(view: &View<'_>, selection: &EventSelection, action: &str) -> Html {
-    let mut confirmed = Vec::new();
-    if selection.mode == Mode::Rows {
-        let events = selection.events.iter();
-        confirmed
-            .extend(events.map(|event| (ROW, row_value(event.id, event.subscription.as_ref()))));
+    let events = &selection.events;
+    let confirmed = if selection.mode == Mode::Rows {
+        Vec::from_iter((events.iter()).map(|it| (ROW, row_value(it.id, it.subscription.as_ref()))))
     } else {
-        confirmed.push(("number", selection.events.len().to_string()));
-        confirmed.push(("mark", selection.checksum()));
-    }
-    let mut fields: Vec<_> = selection_params(view).collect();
-    fields.push(("act", action));
-    fields.extend(
-        confirmed
-            .iter()
-            .map(|(name, value)| (*name, value.as_str())),
-    );
+        let number = events.len().to_string();
+        vec![("number", number), ("mark", selection.checksum())]
+    };
+    let mut fields = Vec::from_iter(selection_params(view).chain([("act", action)]));
+    fields.extend(confirmed.iter().map(|(name, value)| (*name, &**value)));
     view.hidden_fields(&fields)
 }
 
@@ -258,9 +242,8 @@ fn event_summary(event: &outbox::Model) -> Html {
 
 /// Renders the request's filters for the confirmation page, or a note that there are none.
 fn filter_summary(view: &View<'_>) -> Html {
-    let filters: Vec<_> = selection_params(view)
-        .filter_map(|(name, value)| Some((param_label(name)?, quote_if_needed(value))))
-        .collect();
+    let labelled = |(name, value)| Some((param_label(name)?, quote_if_needed(value)));
+    let filters = Vec::from_iter(selection_params(view).filter_map(labelled));
     html! {
         @if filters.is_empty() {
             p { "No filter is set, so this applies to all topics." }
@@ -298,10 +281,8 @@ fn blocked_events_warning(view: &View<'_>, selection: &EventSelection, blocked: 
 
 /// Returns the request's parameters that select events: the filters, `event` and `select`.
 fn selection_params<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let with_value = |name: &'a str| view.params.get(name).map(|value| (name, value));
-    filter_params(view)
-        .chain(with_value("event"))
-        .chain(with_value(SELECT))
+    let with_value = |name| Some((name, view.params.get(name)?));
+    filter_params(view).chain(["event", SELECT].into_iter().filter_map(with_value))
 }
 
 /// Returns the display name of a parameter from [`selection_params`], or `None` if it is not
@@ -323,35 +304,23 @@ fn param_label(name: &str) -> Option<&str> {
 /// Describes an event for the audit log. The topic and ordering key are included because the log
 /// entry remains after the event is deleted, when the id can no longer be looked up.
 fn describe_event(event: &outbox::Model) -> String {
-    let key = event
-        .ordering_key
-        .as_deref()
-        .map(|key| format!(", ordering key {key}"))
-        .unwrap_or_default();
-    format!(
-        "{SINGLE_EVENT_PREFIX}{} (topic {}{key})",
-        event.id, event.topic
-    )
+    let key = (event.ordering_key.as_ref()).map(|key| format!(", ordering key {key}"));
+    let (id, topic, key) = (event.id, &event.topic, key.unwrap_or_default());
+    format!("{SINGLE_EVENT_PREFIX}{id} (topic {topic}{key})")
 }
 
 /// Describes the request's filters for the audit log.
 fn describe_filters(view: &View<'_>) -> String {
-    let filters: Vec<String> = selection_params(view)
-        .filter_map(|(name, value)| {
-            // Do not record the text of a payload or header search. It reveals part of the selected
-            // events, and that data must not be stored outside them.
-            let value = if matches!(name, "body" | HEADER) {
-                "(not recorded)"
-            } else {
-                value
-            };
-            Some(format!(
-                "{}: {}",
-                param_label(name)?,
-                quote_if_needed(value)
-            ))
-        })
-        .collect();
+    let describe = |(name, value)| {
+        // Do not record the text of a payload or header search. It reveals part of the selected
+        // events, and that data must not be stored outside them.
+        let value = match name {
+            "body" | HEADER => "(not recorded)".to_owned(),
+            _ => quote_if_needed(value),
+        };
+        Some(format!("{}: {value}", param_label(name)?))
+    };
+    let filters = Vec::from_iter(selection_params(view).filter_map(describe));
     if filters.is_empty() {
         "All topics".to_owned()
     } else {

@@ -2,12 +2,11 @@
 
 use axum::http::StatusCode;
 use maud::{Html, html};
-use uuid::Uuid;
 
 use crate::admin::ShownEvent;
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::outbox::{self, Status};
@@ -50,10 +49,7 @@ pub(super) async fn section(view: &View<'_>, shown: &ShownEvent) -> Result<Html,
 
 /// Returns the event in the `event` parameter and its schedule key, if it may be cancellable.
 async fn selection(view: &View<'_>) -> Result<Option<(outbox::Model, String)>, Error> {
-    let Some(id) = view.params.get_parsed::<Uuid>("event") else {
-        return Ok(None);
-    };
-    let Some(shown) = view.admin.show_in_queue(id).await? else {
+    let Some(shown) = view.requested_event().await? else {
         return Ok(None);
     };
     let key = schedule_key(view, &shown).await?;
@@ -67,25 +63,23 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     };
     let id = event.id.to_string();
     let body = html! {
-        section.message {
-            h1 { "Cancel this scheduled event?" }
-            div {
-                b { (event.topic) } " " span.soft { (key) }
-                br;
-                (payload_summary(Some(event.payload.as_str())))
-            }
-            p {
-                "This cannot be undone. The event is deleted, also from every subscription, and is \
-                 never delivered."
-            }
-            form method="post" {
-                (view.hidden_fields(&[("act", "cancel"), ("event", &id)]))
-                button.danger { "Cancel event" }
-                (link_button("Keep event", &view.link([("event", id.as_str())])))
-            }
+        div {
+            b { (event.topic) } " " span.soft { (key) }
+            br;
+            (payload_summary(Some(event.payload.as_str())))
+        }
+        p {
+            "This cannot be undone. The event is deleted, also from every subscription, and is \
+             never delivered."
+        }
+        form method="post" {
+            (view.hidden_fields(&[("act", "cancel"), ("event", &id)]))
+            button.danger { "Cancel event" }
+            (link_button("Keep event", &view.link([("event", id.as_str())])))
         }
     };
-    Ok(view.page(Tab::None, "Cancel a scheduled event", body))
+    let heading = "Cancel this scheduled event?";
+    Ok(view.dialog("Cancel a scheduled event", heading, body))
 }
 
 /// Cancels the event.

@@ -4,7 +4,6 @@ use maud::{Html, html};
 use uuid::Uuid;
 
 use crate::admin::OutboxAdmin;
-use crate::dashboard::outbox::Outbox;
 use crate::dashboard::params::query_link;
 use crate::dashboard::view::View;
 use crate::error::Error;
@@ -20,17 +19,12 @@ pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Html {
         return Html::default();
     };
     let id_text = id.to_string();
-    let mut outboxes: Vec<(&Outbox, OutboxAdmin)> = view
-        .outboxes
-        .iter()
-        .map(|outbox| (outbox, view.admin.clone().table(&outbox.table)))
-        .collect();
+    let mut outboxes = Vec::from_iter(view.outboxes);
     // The audit log can have a copy of the cause, but only an outbox shows its deliveries.
-    outboxes
-        .sort_by_key(|(outbox, admin)| (admin.is_audit_log(), outbox.table != view.outbox.table));
+    outboxes.sort_by_key(|it| (it.admin.is_audit_log(), it.table != view.outbox.table));
     let mut absence = "It has been deleted, or is in an outbox that this dashboard does not show.";
-    for (outbox, admin) in outboxes {
-        match topic_of(&admin, id).await {
+    for outbox in outboxes {
+        match topic_of(&outbox.admin, id).await {
             Ok(Some(topic)) => {
                 let link = query_link([("outbox", outbox.table.as_str()), ("event", &id_text)]);
                 return html! {
@@ -61,8 +55,6 @@ pub(super) async fn section(view: &View<'_>, event: &outbox::Model) -> Html {
 }
 
 async fn topic_of(admin: &OutboxAdmin, id: Uuid) -> Result<Option<String>, Error> {
-    // The selected subscription need not have received the cause.
-    let store = admin.store()?.for_outbox();
-    let found = store.find_event::<outbox::Model>(id).await?;
+    let found = admin.store()?.find_event::<outbox::Model>(id).await?;
     Ok(found.map(|(event, _)| event.topic))
 }

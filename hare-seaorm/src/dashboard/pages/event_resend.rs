@@ -4,11 +4,11 @@ use axum::http::StatusCode;
 use maud::{Html, html};
 use uuid::Uuid;
 
-use super::cancel_button;
+use super::confirmation_form;
 use crate::admin::{Resend, ShownEvent};
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::error::Error;
 use crate::outbox::Status;
 
@@ -29,38 +29,29 @@ pub(super) fn button(view: &View<'_>, shown: &ShownEvent) -> Html {
 
 /// Returns the page that asks the operator to confirm.
 pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
-    let shown = match view.params.get_parsed::<Uuid>("event") {
-        Some(id) => view.admin.show_in_queue(id).await?,
-        None => None,
-    };
+    let shown = view.requested_event().await?;
     let Some(ShownEvent { event, .. }) = shown.filter(|shown| is_resendable(view, shown)) else {
         return Ok(not_resent(view));
     };
+    let id = event.id.to_string();
     let has_later = view.admin.store()?.has_later_events(&event).await?;
     let body = html! {
-        section.message {
-            h1 { "Resend this event?" }
-            div { b { (event.topic) } br; (payload_summary(Some(event.payload.as_str()))) }
-            p {
-                "A relay sends it again, with the same id. A " code { "once" }
-                " handler skips it if it has processed it, and needs "
-                code { "hare-outbox subscriptions backfill" } " instead. "
-                @if has_later {
-                    b {
-                        "Its ordering key has later events, so the receiver may end on an older \
-                         state."
-                    }
+        div { b { (event.topic) } br; (payload_summary(Some(event.payload.as_str()))) }
+        p {
+            "A relay sends it again, with the same id. A " code { "once" }
+            " handler skips it if it has processed it, and needs "
+            code { "hare-outbox subscriptions backfill" } " instead. "
+            @if has_later {
+                b {
+                    "Its ordering key has later events, so the receiver may end on an older \
+                     state."
                 }
             }
-            (view.scope_note())
-            form method="post" {
-                (view.hidden_fields(&[("act", "resend"), ("event", &event.id.to_string())]))
-                button { "Resend" }
-                (cancel_button(view))
-            }
         }
+        (view.scope_note())
+        (confirmation_form(view, "Resend", &[("act", "resend"), ("event", &id)]))
     };
-    Ok(view.page(Tab::None, "Resend an event", body))
+    Ok(view.dialog("Resend an event", "Resend this event?", body))
 }
 
 /// Queues the event.

@@ -166,10 +166,8 @@ impl EventSelection {
 async fn selected_rows(view: &View<'_>, state: State) -> Result<Vec<QueuedEvent>, Error> {
     let rows = view.params.get_all(ROW);
     if rows.len() > MAX_SELECTED_ROWS {
-        let problem = format!(
-            "{} rows are selected: select at most {MAX_SELECTED_ROWS}",
-            rows.len()
-        );
+        let count = rows.len();
+        let problem = format!("{count} rows are selected: select at most {MAX_SELECTED_ROWS}");
         return Err(ConfigError::new(problem).into());
     }
     let mut ids = Vec::new();

@@ -84,22 +84,12 @@ fn missing<'s>(shown: &ShownEvent, subscriptions: &'s SubscriptionSet) -> Vec<&'
     let Some(time) = dispatched_at.filter(|_| is_dispatched(event.leased_by.as_deref())) else {
         return Vec::new();
     };
-    let queued: HashSet<&str> = shown
-        .subscriptions
-        .iter()
-        .map(|state| &*state.subscription)
-        .collect();
-    expected_subscriptions(
-        subscriptions,
-        event.id,
-        &event.topic,
-        event.headers.as_str(),
-        time,
-    )
-    .into_iter()
-    .map(|stored| &*stored.name)
-    .filter(|name| !queued.contains(name))
-    .collect()
+    let states = shown.subscriptions.iter();
+    let queued: HashSet<&str> = states.map(|state| &*state.subscription).collect();
+    let headers = event.headers.as_str();
+    let expected = expected_subscriptions(subscriptions, event.id, &event.topic, headers, time);
+    let names = expected.into_iter().map(|stored| &*stored.name);
+    names.filter(|name| !queued.contains(name)).collect()
 }
 
 fn is_retrying(state: &EventInSubscription) -> bool {

@@ -12,12 +12,13 @@ use super::filters::{
 };
 use crate::admin::search::SearchPage;
 use crate::dashboard::format::{compact_time, error_preview, format_number, preview};
-use crate::dashboard::json::JsonObject;
+use crate::dashboard::json::display_value;
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::payload::payload_summary;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::{TextInput, nav_link};
 use crate::error::Error;
+use crate::json::OrderedObject;
 use crate::outbox::Status;
 use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, State};
 use crate::store::sql::conventions::last_error::has_been_postponed;
@@ -40,9 +41,8 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let mut filter = match parse_filter(view) {
         Ok(filter) => filter,
         Err(error) => {
-            return Ok(view
-                .with_invalid(&error)
-                .page(Tab::Events, "Events", filter_forms(view)));
+            let invalid = view.with_invalid(&error);
+            return Ok(invalid.page(Tab::Events, "Events", filter_forms(view)));
         }
     };
     let text = view.params.get("q").unwrap_or_default();
@@ -98,8 +98,8 @@ fn event_list(view: &View<'_>, filter: &SearchFilter, hits: &[SearchHit]) -> Htm
             (view.hidden_fields(&fields))
             div.picked {
                 label { input type="checkbox" data-select-all; " Select all" }
-                @for action in actions {
-                    button name="act" value=(action.value) { (action.verb) " selected\u{2026}" }
+                @for (value, verb, _) in actions {
+                    button name="act" value=(value) { (verb) " selected\u{2026}" }
                 }
             }
             (rows)
@@ -169,43 +169,32 @@ fn filter_forms(view: &View<'_>) -> Html {
         // An audit log has no states.
         @if !view.admin.is_audit_log() {
             nav.states aria-label="Filter by status" {
-                @for choice in &STATE_CHOICES {
+                @for (value, label, _) in STATE_CHOICES {
                     @let others = filter_params_except(view, "state");
-                    @let link = view.events_link(others.chain([("state", choice.value)]));
-                    @let is_current = choice.value == current("state");
-                    (nav_link(choice.label, &link, is_current.then_some("true")))
+                    @let link = view.events_link(others.chain([("state", value)]));
+                    @let is_current = value == current("state");
+                    (nav_link(label, &link, is_current.then_some("true")))
                 }
             }
         }
     }
 }
 
-/// An action that the list offers for the events of one state.
-#[derive(Clone, Copy)]
-struct StateAction {
-    /// The value of the `act` parameter.
-    value: &'static str,
-    verb: &'static str,
-    /// The label of the button for all matching events.
-    all_label: &'static str,
-}
+/// An action that the list offers for the events of one state: the value of the `act` parameter,
+/// its verb, and the label of the button for all matching events.
+type StateAction = (&'static str, &'static str, &'static str);
 
 /// Returns the actions for a list of retrying events or dead letters. Returns `None` for any other
 /// list, and for a read-only user.
 fn state_actions(view: &View<'_>, filter: &SearchFilter) -> Option<[StateAction; 2]> {
-    let action = |value, verb, all_label| StateAction {
-        value,
-        verb,
-        all_label,
-    };
     match filter.state.filter(|_| view.operator.is_some())? {
         State::Retrying => Some([
-            action("retry", "Retry", "Retry all now\u{2026}"),
-            action("dead_letter", "Dead-letter", "Dead-letter all\u{2026}"),
+            ("retry", "Retry", "Retry all now\u{2026}"),
+            ("dead_letter", "Dead-letter", "Dead-letter all\u{2026}"),
         ]),
         State::Dead => Some([
-            action("retry", "Retry", "Retry all\u{2026}"),
-            action("delete", "Delete", "Delete all\u{2026}"),
+            ("retry", "Retry", "Retry all\u{2026}"),
+            ("delete", "Delete", "Delete all\u{2026}"),
         ]),
         State::Pending | State::Delivered => None,
     }
@@ -217,9 +206,9 @@ fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Html {
     html! {
         @if let Some(actions) = state_actions(view, filter) {
             div.acts {
-                @for action in actions {
-                    @let pairs = filter_params(view).chain([("act", action.value)]).chain(select);
-                    (view.action_button(action.all_label, &Vec::from_iter(pairs)))
+                @for (value, _, label) in actions {
+                    @let pairs = filter_params(view).chain([("act", value)]).chain(select);
+                    (view.action_button(label, &Vec::from_iter(pairs)))
                 }
             }
         }
@@ -231,14 +220,9 @@ fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Html {
 fn pagination(view: &View<'_>, results: &SearchPage, is_first_page: bool) -> Html {
     let next = results.next.map(|cursor| {
         let below = cursor.sequence.to_string();
-        let subscription = match cursor.subscription_id {
-            0 => String::new(),
-            id => id.to_string(),
-        };
-        let position = [
-            ("below", below.as_str()),
-            (BELOW_SUBSCRIPTION, subscription.as_str()),
-        ];
+        let id = (cursor.subscription_id != 0).then(|| cursor.subscription_id.to_string());
+        let id = id.as_deref().unwrap_or_default();
+        let position = [("below", below.as_str()), (BELOW_SUBSCRIPTION, id)];
         view.events_link(filter_params(view).chain(position))
     });
     html! {
@@ -351,13 +335,11 @@ fn header_summary(headers: &str) -> Html {
             || name.starts_with("hare-")
             || name.starts_with("ce-")
     };
-    let headers = JsonObject::parse(headers);
-    let shown = headers
-        .display_entries()
-        .filter(|(name, _)| !is_internal(name));
+    let headers = OrderedObject::parse(headers).unwrap_or_default();
+    let shown = headers.0.iter().filter(|(name, _)| !is_internal(name));
     html! {
         @for (name, value) in shown.take(MAX_HEADERS_PER_ROW) {
-            span { i { (preview(name)) } " " (preview(&value)) }
+            span { i { (preview(name)) } " " (preview(&display_value(value))) }
         }
     }
 }

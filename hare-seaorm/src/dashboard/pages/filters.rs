@@ -1,6 +1,5 @@
 //! The request parameters that filter events, for the list of events and for bulk actions.
 
-use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::dashboard::json::display_value;
@@ -13,41 +12,13 @@ use crate::store::inspect::search::{SearchFilter, State};
 /// The maximum length of an error or a header in a search link, in characters.
 const MAX_SEARCH_TEXT_CHARS: usize = 200;
 
-/// One choice of the `state` filter.
-pub(super) struct StateChoice {
-    /// The value of the `state` parameter.
-    pub(super) value: &'static str,
-    pub(super) label: &'static str,
-    /// `None` matches events in any state.
-    state: Option<State>,
-}
-
-pub(super) const STATE_CHOICES: [StateChoice; 5] = [
-    StateChoice {
-        value: "",
-        label: "All",
-        state: None,
-    },
-    StateChoice {
-        value: "pending",
-        label: "Pending",
-        state: Some(State::Pending),
-    },
-    StateChoice {
-        value: "retrying",
-        label: "Retrying",
-        state: Some(State::Retrying),
-    },
-    StateChoice {
-        value: "dead",
-        label: "Dead letters",
-        state: Some(State::Dead),
-    },
-    StateChoice {
-        value: "delivered",
-        label: "Delivered",
-        state: Some(State::Delivered),
-    },
+/// The choices of the `state` filter: the parameter's value, the label, and the selected state.
+pub(super) const STATE_CHOICES: [(&str, &str, Option<State>); 5] = [
+    ("", "All", None),
+    ("pending", "Pending", Some(State::Pending)),
+    ("retrying", "Retrying", Some(State::Retrying)),
+    ("dead", "Dead letters", Some(State::Dead)),
+    ("delivered", "Delivered", Some(State::Delivered)),
 ];
 
 /// The parameter that selects one topic by name. A `*` in its value is literal, whereas in the
@@ -84,8 +55,8 @@ pub(super) fn topic_param(topic: &str) -> (&str, &str) {
 
 /// Returns the value of [`HEADER`] that finds this header. Returns `None` if there is none, or if
 /// it is too long for a link. Databases agree only on the text of strings and integers.
-pub(super) fn header_filter(name: &str, value: &RawValue) -> Option<String> {
-    let is_comparable = value.get().starts_with('"') || value.get().parse::<i64>().is_ok();
+pub(super) fn header_filter(name: &str, value: &str) -> Option<String> {
+    let is_comparable = value.starts_with('"') || value.parse::<i64>().is_ok();
     let filter = format!("{name}={}", display_value(value));
     let fits = filter.chars().count() <= MAX_SEARCH_TEXT_CHARS;
     (is_comparable && fits && !name.contains('=') && !filter.contains('\0')).then_some(filter)
@@ -110,17 +81,13 @@ pub(super) fn error_search_text(error: &str) -> String {
 /// Parses the topic filter of the request. It does not call [`TopicPattern::parse`], which rejects
 /// `?`, because users must be able to search for a topic that contains `?`.
 fn topic_pattern(view: &View<'_>) -> Result<Option<TopicPattern>, ConfigError> {
-    let pattern = view.params.get("topic");
-    if let Some(name) = view.params.get(EXACT_TOPIC) {
-        if pattern.is_some() {
-            return Err(ConfigError::new(
-                "`topic` and `exact_topic` cannot be used together",
-            ));
+    let pattern = match (view.params.get("topic"), view.params.get(EXACT_TOPIC)) {
+        (None, exact) => return Ok(exact.map(|name| TopicPattern::Name(name.to_owned()))),
+        (Some(pattern), None) => pattern,
+        (Some(_), Some(_)) => {
+            let problem = "`topic` and `exact_topic` cannot be used together";
+            return Err(ConfigError::new(problem));
         }
-        return Ok(Some(TopicPattern::Name(name.to_owned())));
-    }
-    let Some(pattern) = pattern else {
-        return Ok(None);
     };
     match pattern.split_once('*') {
         None => Ok(Some(TopicPattern::Name(pattern.to_owned()))),
@@ -140,10 +107,11 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, ConfigError>
         None
     } else {
         let value = view.params.get("state").unwrap_or_default();
-        let choice = STATE_CHOICES.iter().find(|choice| choice.value == value);
+        let choice = STATE_CHOICES.iter().find(|(known, ..)| *known == value);
         let unknown =
             || ConfigError::new(format!("the status `{value}` is unknown: select another"));
-        choice.ok_or_else(unknown)?.state
+        let &(.., state) = choice.ok_or_else(unknown)?;
+        state
     };
     let topics = TopicFilter {
         included: topic_pattern(view)?.map(|pattern| vec![pattern]),
@@ -163,19 +131,16 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, ConfigError>
              `user=barbara`"
         ))),
     };
+    let param = |name| view.params.get(name);
     Ok(SearchFilter {
-        header: view.params.get(HEADER).map(parse_header).transpose()?,
-        transaction_id: view
-            .params
-            .get(TRANSACTION)
-            .map(parse_transaction_id)
-            .transpose()?,
+        header: param(HEADER).map(parse_header).transpose()?,
+        transaction_id: param(TRANSACTION).map(parse_transaction_id).transpose()?,
         covers_subscriptions: view.covers_subscriptions(),
         state,
         topics,
-        ordering_key: view.params.get("key").map(str::to_owned),
-        text: view.params.get("q").map(str::to_owned),
-        body: view.params.get("body").map(str::to_owned),
+        ordering_key: param("key").map(str::to_owned),
+        text: param("q").map(str::to_owned),
+        body: param("body").map(str::to_owned),
         ..SearchFilter::default()
     })
 }

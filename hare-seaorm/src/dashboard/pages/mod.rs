@@ -26,7 +26,7 @@ mod topic_actions;
 mod topics;
 
 use axum::http::StatusCode;
-use maud::Html;
+use maud::{Html, html};
 
 use super::submission::{Outcome, once};
 use super::view::{Reply, View};
@@ -146,6 +146,13 @@ fn return_link(view: &View<'_>, result: &str) -> String {
 /// Renders the button that leaves a confirmation page without a change.
 fn cancel_button(view: &View<'_>) -> Html {
     link_button("Cancel", &return_link(view, ""))
+}
+
+/// Renders the form that submits `fields` with a button, and the button to cancel.
+fn confirmation_form(view: &View<'_>, label: &str, fields: &[(&str, &str)]) -> Html {
+    html! {
+        form method="post" { (view.hidden_fields(fields)) button { (label) } (cancel_button(view)) }
+    }
 }
 
 fn unknown_action_page(view: &View<'_>) -> Reply {

@@ -15,15 +15,13 @@ use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
 /// Renders the latest operator actions, newest first.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let (admin, subscriptions) = match view.scope {
-        Scope::DirectOutbox => (view.admin.clone(), None),
-        Scope::AllSubscriptions => {
-            let set = view.admin.store()?.subscriptions().await?;
-            (view.admin.across_subscriptions(), Some(set))
-        }
-        Scope::Subscription(_) => (view.admin.clone(), Some(SubscriptionSet::default())),
-    };
-    let operations = admin.recent_operations().await?;
+    let (mut store, mut subscriptions) = (view.admin.store()?, SubscriptionSet::default());
+    if view.covers_subscriptions() {
+        subscriptions = store.subscriptions().await?;
+        store = view.admin.across_subscriptions().store()?;
+    }
+    let subscriptions = (view.scope != Scope::DirectOutbox).then_some(subscriptions);
+    let operations = store.recent_operations().await?;
     let now = Utc::now();
     let subject = match view.scope {
         Scope::DirectOutbox => "this outbox",
@@ -151,16 +149,13 @@ fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
 /// A single event is shown as a link to its page. A deleted event has no page to link to.
 fn details(view: &View<'_>, subscription: Option<&str>, operation: &Operation) -> Html {
     let reason = truncated(operation.reason.as_deref().unwrap_or_default());
-    if matches!(
-        operation.action.as_str(),
-        "retry" | "dead_letter" | "resend"
-    ) && let Some(description) = reason.strip_prefix(SINGLE_EVENT_PREFIX)
+    if let "retry" | "dead_letter" | "resend" = operation.action.as_str()
+        && let Some(description) = reason.strip_prefix(SINGLE_EVENT_PREFIX)
+        && let (id, rest) = description.split_once(' ').unwrap_or((description, ""))
+        && id.parse::<Uuid>().is_ok()
     {
-        let (id, rest) = description.split_once(' ').unwrap_or((description, ""));
-        if id.parse::<Uuid>().is_ok() {
-            let link = view.queue_link(subscription, [("event", id)]);
-            return html! { "Event " a href=(link) { (id) } " " (rest) };
-        }
+        let link = view.queue_link(subscription, [("event", id)]);
+        return html! { "Event " a href=(link) { (id) } " " (rest) };
     }
     html! { (reason) }
 }

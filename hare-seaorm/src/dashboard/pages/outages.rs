@@ -3,10 +3,10 @@
 use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
-use super::cancel_button;
+use super::confirmation_form;
 use crate::dashboard::format::{describe_set, error_preview, relative_time};
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::dashboard::widgets::link_button;
 use crate::error::Error;
 use crate::event::outage::Outage;
@@ -56,26 +56,19 @@ pub(super) fn probe_button(view: &View<'_>, subscription: Option<&str>) -> Html 
 pub(super) fn confirm_probe(view: &View<'_>) -> Reply {
     let back = view.params.get("back").unwrap_or_default();
     let body = html! {
-        section.message {
-            h1 { "Retry now?" }
-            p {
-                "Relays probe the receiver at their next poll, and resume delivery if it has \
-                 recovered. All events that are waiting for a retry become due immediately. Dead \
-                 letters are not retried."
-            }
-            @if view.covers_subscriptions() {
-                p { "This affects only the events that have not been dispatched." }
-            } @else {
-                (view.scope_note())
-            }
-            form method="post" {
-                (view.hidden_fields(&[("act", "probe"), ("back", back)]))
-                button { "Retry now" }
-                (cancel_button(view))
-            }
+        p {
+            "Relays probe the receiver at their next poll, and resume delivery if it has \
+             recovered. All events that are waiting for a retry become due immediately. Dead \
+             letters are not retried."
         }
+        @if view.covers_subscriptions() {
+            p { "This affects only the events that have not been dispatched." }
+        } @else {
+            (view.scope_note())
+        }
+        (confirmation_form(view, "Retry now", &[("act", "probe"), ("back", back)]))
     };
-    view.page(Tab::None, "Retry now", body)
+    view.dialog("Retry now", "Retry now?", body)
 }
 
 /// Ends the backoff of the selected queue and its receiver.

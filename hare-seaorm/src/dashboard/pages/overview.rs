@@ -32,10 +32,7 @@ const MAX_ALERTS_PER_KIND: usize = 3;
 /// Renders the overview. The statistics may come from the cache, but the selected queue's pauses
 /// are always current.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let stats = view
-        .outbox
-        .stats(&view.admin, view.covers_subscriptions())
-        .await?;
+    let stats = view.stats().await?;
     let pauses = topics::load_pauses(view).await?;
     let all = match view.scope {
         Scope::DirectOutbox => None,
@@ -207,13 +204,8 @@ async fn overdue_alert(
                 && event.topic == topic.name
                 && event.created_at <= stats_time
         });
-    let error = first_event
-        .as_ref()
-        .and_then(|event| event.last_error.as_ref());
-    if reported_errors
-        .iter()
-        .any(|group| Some(&group.error) == error)
-    {
+    let error = first_event.as_ref().and_then(|it| it.last_error.as_ref());
+    if reported_errors.iter().any(|it| Some(&it.error) == error) {
         return Ok(None);
     }
     let link = match first_event {
@@ -257,18 +249,10 @@ fn tiles(view: &View<'_>, stats: &OutboxStats) -> Html {
 /// backlogs, because a dispatched event is not yet delivered.
 fn total_tiles(view: &View<'_>, stats: &OutboxStats, subscriptions: &SubscriptionStats) -> Html {
     let total = subscriptions.total();
-    let undispatched = &subscriptions.undispatched;
-    let pending_note = format!(
-        "in all subscriptions; {} undispatched",
-        format_number(undispatched.pending)
-    );
-    let oldest = total
-        .oldest_pending_age
-        .map_or_else(|| "\u{2013}".to_owned(), format_duration);
-    let (pending, dead) = (
-        format_number(total.pending),
-        format_number(total.dead_lettered),
-    );
+    let undispatched = format_number(subscriptions.undispatched.pending);
+    let pending_note = format!("in all subscriptions; {undispatched} undispatched");
+    let oldest = (total.oldest_pending_age).map_or_else(|| "\u{2013}".to_owned(), format_duration);
+    let [pending, dead] = [total.pending, total.dead_lettered].map(format_number);
     html! {
         section.tiles aria-label="Summary" {
             (tile(view, "Pending", &pending, &pending_note, Some("pending")))
@@ -290,13 +274,8 @@ fn rate_tile(view: &View<'_>, stats: &OutboxStats) -> Html {
         Some(rate) => format!("{at_least}{}", format_number(rate.round() as u64)),
         None => "\u{2013}".to_owned(),
     };
-    tile(
-        view,
-        "Delivered per minute",
-        &rate,
-        "5-minute average",
-        Some("delivered"),
-    )
+    let note = "5-minute average";
+    tile(view, "Delivered per minute", &rate, note, Some("delivered"))
 }
 
 /// Renders a summary tile, which links to the events in `state`. It is red if it has dead letters.

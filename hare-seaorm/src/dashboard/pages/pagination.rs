@@ -18,11 +18,8 @@ pub(super) fn paginate<'a, T>(
     items: &'a [T],
 ) -> (&'a [T], Html) {
     let last_page = items.len().div_ceil(PAGE_SIZE).max(1);
-    let current_page = view
-        .params
-        .get_parsed::<usize>("page")
-        .unwrap_or(1)
-        .clamp(1, last_page);
+    let requested = view.params.get_parsed::<usize>("page");
+    let current_page = requested.unwrap_or(1).clamp(1, last_page);
     let button = |label: &str, rel: &str, page: usize| {
         let page = page.to_string();
         let link = view.link(params.iter().copied().chain([("page", page.as_str())]));
@@ -40,11 +37,6 @@ pub(super) fn paginate<'a, T>(
             }
         }
     };
-    (
-        items
-            .chunks(PAGE_SIZE)
-            .nth(current_page - 1)
-            .unwrap_or_default(),
-        navigation,
-    )
+    let page = items.chunks(PAGE_SIZE).nth(current_page - 1);
+    (page.unwrap_or_default(), navigation)
 }

@@ -1,6 +1,7 @@
 //! The alerts about subscriptions, for the overview of an outbox and that of a subscription.
 
 use maud::{Html, html};
+use sea_orm::Iterable;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::outages;
@@ -21,81 +22,44 @@ pub(super) struct Wording {
     pub(super) label: &'static str,
     /// The CSS class: `bad` or `warn`.
     pub(super) class: &'static str,
-    /// The text after the number of subscriptions, in the singular and the plural.
-    alert: [&'static str; 2],
 }
 
 pub(super) fn wording(condition: Condition) -> Wording {
+    let (value, label, class) = match condition {
+        Condition::Unserved => ("unserved", "Unserved", "bad"),
+        Condition::StartFailed => ("start_failed", "Start failed", "bad"),
+        Condition::Unavailable => ("unavailable", "Unavailable", "bad"),
+        Condition::DeadLetters => ("dead", "Dead letters", "bad"),
+        Condition::Lagging => ("lagging", "Lagging", "warn"),
+        Condition::Retrying => ("retrying", "Retrying", "warn"),
+        Condition::Paused => ("paused", "Paused", "warn"),
+        Condition::Starting => ("starting", "Starting", "warn"),
+        Condition::Disabled => ("disabled", "Disabled", "warn"),
+    };
+    Wording {
+        value,
+        label,
+        class,
+    }
+}
+
+/// Says that `count` subscriptions are in `condition`, as in `2 subscriptions have no relay`.
+fn summary(condition: Condition, count: usize) -> String {
+    let (has, is) = match count {
+        1 => ("has", "is"),
+        _ => ("have", "are"),
+    };
+    let subject = pluralize(count as u64, "subscription", "subscriptions");
     match condition {
-        Condition::Unserved => Wording {
-            value: "unserved",
-            label: "Unserved",
-            class: "bad",
-            alert: ["subscription has no relay", "subscriptions have no relay"],
-        },
-        Condition::StartFailed => Wording {
-            value: "start_failed",
-            label: "Start failed",
-            class: "bad",
-            alert: [
-                "subscription failed to start",
-                "subscriptions failed to start",
-            ],
-        },
-        Condition::Unavailable => Wording {
-            value: "unavailable",
-            label: "Unavailable",
-            class: "bad",
-            alert: [
-                "subscription has an unavailable receiver",
-                "subscriptions have an unavailable receiver",
-            ],
-        },
-        Condition::DeadLetters => Wording {
-            value: "dead",
-            label: "Dead letters",
-            class: "bad",
-            alert: [
-                "subscription has dead letters",
-                "subscriptions have dead letters",
-            ],
-        },
-        Condition::Lagging => Wording {
-            value: "lagging",
-            label: "Lagging",
-            class: "warn",
-            alert: ["subscription is lagging", "subscriptions are lagging"],
-        },
-        Condition::Retrying => Wording {
-            value: "retrying",
-            label: "Retrying",
-            class: "warn",
-            alert: [
-                "subscription is retrying events",
-                "subscriptions are retrying events",
-            ],
-        },
-        Condition::Paused => Wording {
-            value: "paused",
-            label: "Paused",
-            class: "warn",
-            alert: [
-                "subscription has paused topics",
-                "subscriptions have paused topics",
-            ],
-        },
-        Condition::Starting => Wording {
-            value: "starting",
-            label: "Starting",
-            class: "warn",
-            alert: ["subscription is starting", "subscriptions are starting"],
-        },
-        Condition::Disabled => Wording {
-            value: "disabled",
-            label: "Disabled",
-            class: "warn",
-            alert: ["subscription is disabled", "subscriptions are disabled"],
-        },
+        Condition::Unserved => format!("{subject} {has} no relay"),
+        Condition::StartFailed => format!("{subject} failed to start"),
+        Condition::Unavailable => format!("{subject} {has} an unavailable receiver"),
+        Condition::DeadLetters => format!("{subject} {has} dead letters"),
+        Condition::Lagging => format!("{subject} {is} lagging"),
+        Condition::Retrying => format!("{subject} {is} retrying events"),
+        Condition::Paused => format!("{subject} {has} paused topics"),
+        Condition::Starting => format!("{subject} {is} starting"),
+        Condition::Disabled => format!("{subject} {is} disabled"),
     }
 }
 
@@ -111,7 +75,7 @@ pub(super) fn overview_alerts(
             @if let Some(state) = stats.get(selected.id) { (own_alerts(view, state, now)) }
         } @else {
             // That page has its own alerts for undispatched events.
-            @for condition in Condition::ALL {
+            @for condition in Condition::iter() {
                 @if condition == Condition::Unavailable {
                     (outage_alerts(view, stats, now))
                 } @else {
@@ -220,7 +184,6 @@ fn condition_alert(view: &View<'_>, stats: &SubscriptionStats, condition: Condit
     }
     let omitted = affected.len().saturating_sub(MAX_NAMES_PER_ALERT) as u64;
     let words = wording(condition);
-    let [singular, plural] = words.alert;
     let list = match condition {
         Condition::DeadLetters => view.events_link([("state", "dead")]),
         Condition::Retrying => view.events_link([("state", "retrying")]),
@@ -230,7 +193,7 @@ fn condition_alert(view: &View<'_>, stats: &SubscriptionStats, condition: Condit
     html! {
         li.(words.class) {
             p {
-                b { (pluralize(affected.len() as u64, singular, plural)) } ": "
+                b { (summary(condition, affected.len())) } ": "
                 @for (index, state) in affected.iter().take(MAX_NAMES_PER_ALERT).enumerate() {
                     @if index > 0 { ", " }
                     a href=(view.subscription_link(state.name(), [])) { (state.name()) }

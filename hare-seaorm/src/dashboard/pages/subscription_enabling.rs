@@ -6,7 +6,7 @@ use maud::html;
 use super::cancel_button;
 use crate::admin::MissedEvents;
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::error::Error;
 
 /// Returns the form that asks whether to send the missed events. Neither choice is a default.
@@ -15,27 +15,25 @@ pub(super) fn confirm(view: &View<'_>) -> Reply {
         return incomplete(view);
     };
     let body = html! {
-        section.message {
-            h1 { "Enable " (selected.name) "?" }
-            p {
-                "The outbox may still hold events that it has missed. A relay can send those \
-                 first, in order per key."
-            }
-            form method="post" class="stacked" {
-                (view.hidden_fields(&[("act", "enable")]))
-                label {
-                    "Missed events "
-                    select name="missed" required {
-                        option value="" { "Choose\u{2026}" }
-                        option value="send" { "Send" }
-                        option value="skip" { "Skip" }
-                    }
+        p {
+            "The outbox may still hold events that it has missed. A relay can send those \
+             first, in order per key."
+        }
+        form method="post" class="stacked" {
+            (view.hidden_fields(&[("act", "enable")]))
+            label {
+                "Missed events "
+                select name="missed" required {
+                    option value="" { "Choose\u{2026}" }
+                    option value="send" { "Send" }
+                    option value="skip" { "Skip" }
                 }
-                div { button { "Enable" } (cancel_button(view)) }
             }
+            div { button { "Enable" } (cancel_button(view)) }
         }
     };
-    view.page(Tab::None, "Enable a subscription", body)
+    let heading = format!("Enable {}?", selected.name);
+    view.dialog("Enable a subscription", &heading, body)
 }
 
 /// Enables the selected subscription.

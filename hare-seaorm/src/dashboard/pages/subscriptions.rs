@@ -3,6 +3,7 @@
 use axum::http::StatusCode;
 use chrono::Utc;
 use maud::{Html, html};
+use sea_orm::Iterable;
 
 use super::pagination::paginate;
 use super::subscription_alerts::{dispatch_alerts, wording};
@@ -24,9 +25,8 @@ const MAX_UNSUBSCRIBED_TOPICS: usize = 20;
 /// The `q` parameter filters them by a part of their name, and `state` by a [`Condition`].
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     if view.subscription().is_some() {
-        return Ok(Reply::Redirect(
-            view.outbox_link([("show", "subscriptions")]),
-        ));
+        let link = view.outbox_link([("show", "subscriptions")]);
+        return Ok(Reply::Redirect(link));
     }
     if view.params.get("state").is_some() && selected_condition(view).is_none() {
         let text = "Subscriptions have no status with this name.";
@@ -79,10 +79,9 @@ pub(super) fn overview_section(view: &View<'_>, stats: &SubscriptionStats) -> Ht
 /// Lists the topics that no subscription has. That can be intended, so it is not an alert.
 fn unsubscribed_topics(stats: &SubscriptionStats) -> Html {
     let topics = &stats.unsubscribed_topics;
-    let shown = topics.iter().take(MAX_UNSUBSCRIBED_TOPICS);
-    let mut items = Vec::from_iter(
-        shown.map(|(topic, &events)| format!("{} ({})", preview(topic), format_number(events))),
-    );
+    let describe =
+        |(topic, &events): (&String, _)| format!("{} ({})", preview(topic), format_number(events));
+    let mut items = Vec::from_iter(topics.iter().take(MAX_UNSUBSCRIBED_TOPICS).map(describe));
     if topics.len() > items.len() {
         items.push(format!("and {} more", topics.len() - items.len()));
     }
@@ -135,30 +134,21 @@ fn topic_list(state: &SubscriptionState, shorten: fn(&str) -> String) -> String 
     if shown == list {
         return list;
     }
-    format!(
-        "{shown} ({} in total)",
-        format_number(patterns.len() as u64)
-    )
+    let total = format_number(patterns.len() as u64);
+    format!("{shown} ({total} in total)")
 }
 
 /// Returns the condition that the `state` parameter selects.
 fn selected_condition(view: &View<'_>) -> Option<Condition> {
     let value = view.params.get("state")?;
-    Condition::ALL
-        .into_iter()
-        .find(|condition| wording(*condition).value == value)
+    Condition::iter().find(|condition| wording(*condition).value == value)
 }
 
 /// Returns the parameters of the list for `condition` and the request's search text.
 fn list_params<'a>(view: &View<'a>, condition: Option<Condition>) -> [(&'a str, &'a str); 3] {
-    [
-        ("show", "subscriptions"),
-        (
-            "state",
-            condition.map_or("", |condition| wording(condition).value),
-        ),
-        ("q", view.params.get("q").unwrap_or_default()),
-    ]
+    let state = condition.map_or("", |condition| wording(condition).value);
+    let text = view.params.get("q").unwrap_or_default();
+    [("show", "subscriptions"), ("state", state), ("q", text)]
 }
 
 fn search_form(view: &View<'_>) -> Html {
@@ -190,7 +180,7 @@ fn condition_links(view: &View<'_>, stats: &SubscriptionStats) -> Html {
     html! {
         nav.states aria-label="Filter by status" {
             (link("All", stats.subscriptions.len(), None))
-            @for condition in Condition::ALL {
+            @for condition in Condition::iter() {
                 (link(wording(condition).label, stats.with(condition).len(), Some(condition)))
             }
         }
@@ -233,7 +223,7 @@ fn row(view: &View<'_>, state: &SubscriptionState) -> Html {
     let (name, backlog) = (state.name(), &state.backlog);
     let count =
         |label, events, status| count_cell(view, Some(name), label, events, status, ("", ""));
-    let conditions = Vec::from_iter(Condition::ALL.into_iter().filter(|it| state.has(*it)));
+    let conditions = Vec::from_iter(Condition::iter().filter(|it| state.has(*it)));
     html! {
         tr {
             td.name { a href=(view.subscription_link(name, [])) { (name) } }

@@ -6,14 +6,14 @@ use axum::http::StatusCode;
 use chrono::Utc;
 use maud::{Html, html};
 
-use super::cancel_button;
 use super::delivery_status::{describe_pause, is_inherited};
 use super::filters::EXACT_TOPIC;
 use super::topics::recent_topics;
+use super::{cancel_button, confirmation_form};
 use crate::admin::TopicPause;
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::submission::Outcome;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{Reply, View};
 use crate::dashboard::widgets::TextInput;
 use crate::error::{ConfigError, Error};
 use crate::event::topics::TopicPattern;
@@ -38,10 +38,8 @@ fn pause_pattern(view: &View<'_>) -> (String, Option<Html>) {
     let topic = exact.or(view.params.get("topic")).unwrap_or_default();
     // Use a `topic` parameter without `?` unchanged. A `*` in that parameter is already meant as a
     // wildcard, as in `mail.*`. Only in `exact_topic` is a `*` literal.
-    if exact.is_none() && !topic.contains('?') {
-        return (topic.to_owned(), None);
-    }
-    let Some((prefix, _)) = topic.split_once(['*', '?']) else {
+    let is_literal = exact.is_some() || topic.contains('?');
+    let Some((prefix, _)) = topic.split_once(['*', '?']).filter(|_| is_literal) else {
         return (topic.to_owned(), None);
     };
     let warning = html! {
@@ -71,39 +69,36 @@ pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
         ..TextInput::default()
     };
     let body = html! {
-        section.message {
-            h1 { "Pause a topic" }
-            p {
-                "All relays stop claiming the topic's events within a second. New events are still \
-                 written and stay pending. They block later events with the same ordering key."
+        p {
+            "All relays stop claiming the topic's events within a second. New events are still \
+             written and stay pending. They block later events with the same ordering key."
+        }
+        (view.scope_note())
+        (warning.unwrap_or_default())
+        form method="post" class="stacked" {
+            (view.hidden_fields(&[("act", "pause")]))
+            label {
+                span { "Topic, or a prefix followed by " code { "*" } }
+                (input.render(Some(&pattern)))
             }
-            (view.scope_note())
-            (warning.unwrap_or_default())
-            form method="post" class="stacked" {
-                (view.hidden_fields(&[("act", "pause")]))
-                label {
-                    span { "Topic, or a prefix followed by " code { "*" } }
-                    (input.render(Some(&pattern)))
-                }
-                label {
-                    "Reason (optional) "
-                    input name="reason" value=[view.params.get("reason")] maxlength="1000"
-                        autofocus;
-                }
-                label {
-                    "Duration "
-                    select name="minutes" {
-                        @for (minutes, label) in PAUSE_DURATIONS {
-                            @let is_selected = view.params.get("minutes") == Some(minutes);
-                            option value=(minutes) selected[is_selected] { (label) }
-                        }
+            label {
+                "Reason (optional) "
+                input name="reason" value=[view.params.get("reason")] maxlength="1000"
+                    autofocus;
+            }
+            label {
+                "Duration "
+                select name="minutes" {
+                    @for (minutes, label) in PAUSE_DURATIONS {
+                        @let is_selected = view.params.get("minutes") == Some(minutes);
+                        option value=(minutes) selected[is_selected] { (label) }
                     }
                 }
-                div { button { "Pause" } (cancel_button(view)) }
             }
+            div { button { "Pause" } (cancel_button(view)) }
         }
     };
-    view.page(Tab::None, "Pause a topic", body)
+    view.dialog("Pause a topic", "Pause a topic", body)
 }
 
 /// Returns the confirmation page for resuming the requested topic, or a `404 Not Found` page if no
@@ -116,33 +111,21 @@ pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
         pause.topic == topic && !pause.is_replay && !is_inherited(view, pause)
     };
     let Some(pause) = pauses.iter().find(is_requested) else {
-        return Ok(
-            inherited_pause_page(view, &pauses, topic).unwrap_or_else(|| {
-                view.error_page(
-                    StatusCode::NOT_FOUND,
-                    "Topic not paused",
-                    "The topic has already been resumed, or the pause has expired.",
-                )
-            }),
-        );
+        let text = "The topic has already been resumed, or the pause has expired.";
+        let not_paused = || view.error_page(StatusCode::NOT_FOUND, "Topic not paused", text);
+        return Ok(inherited_pause_page(view, &pauses, topic).unwrap_or_else(not_paused));
     };
     let body = html! {
-        section.message {
-            h1 { "Resume " (quote_if_needed(topic)) "?" }
-            p { (describe_pause(pause, Utc::now())) }
-            (view.scope_note())
-            p {
-                "Relays start delivering its pending events immediately. Deliveries cannot be \
-                 undone."
-            }
-            form method="post" {
-                (view.hidden_fields(&[("act", "resume"), ("topic", topic)]))
-                button { "Resume" }
-                (cancel_button(view))
-            }
+        p { (describe_pause(pause, Utc::now())) }
+        (view.scope_note())
+        p {
+            "Relays start delivering its pending events immediately. Deliveries cannot be \
+             undone."
         }
+        (confirmation_form(view, "Resume", &[("act", "resume"), ("topic", topic)]))
     };
-    Ok(view.page(Tab::None, "Resume a topic", body))
+    let heading = format!("Resume {}?", quote_if_needed(topic));
+    Ok(view.dialog("Resume a topic", &heading, body))
 }
 
 /// Returns an error page if the selected subscription inherits a pause of `topic`.
@@ -186,14 +169,8 @@ async fn is_in_use(view: &View<'_>, pattern: &str) -> Result<bool, Error> {
     if recent.iter().any(|topic| pattern.matches(topic)) {
         return Ok(true);
     }
-    let stats = view
-        .outbox
-        .stats(&view.admin, view.covers_subscriptions())
-        .await?;
-    Ok(stats
-        .topics
-        .iter()
-        .any(|counts| pattern.matches(&counts.topic)))
+    let topics = &view.stats().await?.topics;
+    Ok(topics.iter().any(|counts| pattern.matches(&counts.topic)))
 }
 
 async fn start_pause(view: &View<'_>, topic: &str) -> Result<(), Error> {

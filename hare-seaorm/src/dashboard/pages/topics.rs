@@ -46,10 +46,7 @@ pub(super) async fn recent_topics(view: &View<'_>) -> Result<Vec<String>, Error>
 /// Renders a page of the topics that have undelivered events, most urgent first. The first page
 /// also lists the other recent topics.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let stats = view
-        .outbox
-        .stats(&view.admin, view.covers_subscriptions())
-        .await?;
+    let stats = view.stats().await?;
     let pauses = load_pauses(view).await?;
     let mut idle = Vec::new();
     if view.params.get_parsed::<usize>("page").unwrap_or(1) <= 1 {
@@ -116,9 +113,8 @@ pub(super) fn overview_section(
     stats: &OutboxStats,
     pauses: &[TopicPause],
 ) -> Html {
-    let (shown, omitted) = stats
-        .topics
-        .split_at(stats.topics.len().min(MAX_TOPICS_ON_OVERVIEW));
+    let all = &stats.topics;
+    let (shown, omitted) = all.split_at(all.len().min(MAX_TOPICS_ON_OVERVIEW));
     html! {
         section {
             h2 { "Topics with undelivered events" }

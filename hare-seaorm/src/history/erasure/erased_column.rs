@@ -3,14 +3,9 @@
 //! Invariant: all other members keep their order and text. Numbers therefore keep their digits, and
 //! the result is never taken for a [fully erased](crate::store::sql::conventions::erased) event.
 
-use std::fmt;
-
-use serde::de::{Deserializer as _, MapAccess, Visitor};
-use serde_json::value::RawValue;
-
 use crate::capture::EXACT;
 use crate::capture::event::envelope::ENVELOPE_KEYS;
-use crate::json::write_string;
+use crate::json::OrderedObject;
 use crate::store::history::ERASED_FIELDS;
 
 const IMAGES: [&str; 2] = ["before", "after"];
@@ -52,10 +47,8 @@ impl ErasedColumn {
         if !self.labels.contains(&label) {
             return None;
         }
-        let mut erased: Vec<String> = envelope
-            .get(ERASED_FIELDS)
-            .and_then(|list| serde_json::from_str(list).ok())
-            .unwrap_or_default();
+        let list = envelope.get(ERASED_FIELDS).unwrap_or("[]");
+        let mut erased: Vec<String> = serde_json::from_str(list).unwrap_or_default();
         let removed = self.remove_from_images(&mut envelope);
         let mut payload = None;
         if !removed.is_empty() {
@@ -66,15 +59,12 @@ impl ErasedColumn {
             envelope.set(ERASED_FIELDS, serde_json::json!(erased).to_string());
             payload = Some(envelope.to_json());
         }
-        let had_field = erased
-            .iter()
-            .any(|name| self.fields.contains(&name.as_str()));
+        let had_field = erased.iter().any(|it| self.fields.contains(&it.as_str()));
         let keys = envelope.0.into_iter().map(|(key, _)| key);
-        had_field.then(|| Removal {
+        let extensions = Vec::from_iter(keys.filter(|key| !ENVELOPE_KEYS.contains(&key.as_str())));
+        had_field.then_some(Removal {
             payload,
-            extensions: keys
-                .filter(|key| !ENVELOPE_KEYS.contains(&key.as_str()))
-                .collect(),
+            extensions,
         })
     }
 
@@ -102,69 +92,6 @@ impl ErasedColumn {
         } else {
             envelope.set(EXACT, exact.to_json());
         }
-    }
-}
-
-/// The keys of a JSON object and the text of their values, in their original order.
-struct OrderedObject(Vec<(String, String)>);
-
-impl OrderedObject {
-    fn parse(json: &str) -> Option<Self> {
-        let mut deserializer = serde_json::Deserializer::from_str(json);
-        deserializer.deserialize_map(Self(Vec::new())).ok()
-    }
-
-    fn position(&self, key: &str) -> Option<usize> {
-        self.0.iter().position(|(name, _)| name == key)
-    }
-
-    fn get(&self, key: &str) -> Option<&str> {
-        Some(self.0[self.position(key)?].1.as_str())
-    }
-
-    fn object(&self, key: &str) -> Option<Self> {
-        Self::parse(self.get(key)?)
-    }
-
-    fn set(&mut self, key: &str, json: String) {
-        match self.position(key) {
-            Some(index) => self.0[index].1 = json,
-            None => self.0.push((key.to_owned(), json)),
-        }
-    }
-
-    /// Removes a member, and returns its key if it existed.
-    fn remove(&mut self, key: &str) -> Option<String> {
-        let index = self.position(key)?;
-        Some(self.0.remove(index).0)
-    }
-
-    fn to_json(&self) -> String {
-        let mut json = String::from("{");
-        for (index, (key, value)) in self.0.iter().enumerate() {
-            if index > 0 {
-                json.push(',');
-            }
-            write_string(&mut json, key);
-            json.push(':');
-            json.push_str(value);
-        }
-        json + "}"
-    }
-}
-
-impl<'de> Visitor<'de> for OrderedObject {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        while let Some((key, value)) = map.next_entry::<String, &'de RawValue>()? {
-            self.0.push((key, value.get().to_owned()));
-        }
-        Ok(self)
     }
 }
 

@@ -15,11 +15,8 @@ pub(crate) const MAX_LISTED_OPERATIONS: usize = 100;
 impl Store {
     /// Returns the last [`MAX_LISTED_OPERATIONS`] operator actions on this outbox and on the
     /// store's subscriptions, newest first.
-    pub(crate) async fn recent_operations(
-        &self,
-        outbox: &OutboxName,
-    ) -> Result<Vec<Operation>, Error> {
-        let statement = operations_statement(&self.names, outbox);
+    pub(crate) async fn recent_operations(&self) -> Result<Vec<Operation>, Error> {
+        let statement = operations_statement(&self.names, &self.name_in_operations().await?);
         self.all("reading operations", statement, model).await
     }
 }
