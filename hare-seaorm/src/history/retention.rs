@@ -54,11 +54,8 @@ async fn cleanup_on(conn: Conn<'_>, older_than: Duration) -> Result<u64, Error> 
         let batch = store::event_ages(conn, &names, older_than, after_sequence, BATCH_SIZE as u64)
             .await
             .map_err(cleanup_error)?;
-        let expired: Vec<i64> = batch
-            .iter()
-            .filter(|event| event.is_old)
-            .map(|event| event.sequence)
-            .collect();
+        let old = batch.iter().filter(|event| event.is_old);
+        let expired: Vec<i64> = old.map(|event| event.sequence).collect();
         let Some(last_sequence) = expired.last() else {
             return Ok(deleted);
         };

@@ -80,25 +80,17 @@ pub(super) async fn check_erasable(conn: Conn<'_>, table: &TableName) -> Result<
     Ok(())
 }
 
-/// Fails unless the events that `conn` finds in `table` are the entity's history.
-pub(super) async fn check_source(
-    conn: Conn<'_>,
-    entity: &AnyEntity,
-    table: &TableName,
-) -> Result<(), Error> {
-    check_visible(conn, table, Command::Select).await?;
-    check_tenants(conn, entity, table).await
-}
-
-/// Fails if several tenants may write this entity's events to `outbox`.
+/// Fails unless the events that `conn` finds in `outbox` are the entity's history.
 ///
+/// They are not if row-level security hides some, or if several tenants may write them there.
 /// A *tenant* is a schema with its own copy of the entity's table. Events do not record their
 /// schema, so one tenant could read, undo or erase another's changes.
-async fn check_tenants(
+pub(super) async fn check_source(
     conn: Conn<'_>,
     entity: &AnyEntity,
     outbox: &TableName,
 ) -> Result<(), Error> {
+    check_visible(conn, outbox, Command::Select).await?;
     if entity.table.schema.is_some() || conn.is_mock() {
         return Ok(());
     }
@@ -134,13 +126,18 @@ async fn check_tenants(
     ))
 }
 
+/// Returns the entity of each label and table that these changes come from.
+pub(super) fn entities_of(changes: &[Change]) -> impl Iterator<Item = &'static AnyEntity> {
+    one_per_source(changes).filter_map(Change::entity)
+}
+
+fn one_per_source(changes: &[Change]) -> impl Iterator<Item = &Change> {
+    (changes.iter()).unique_by(|change| (&change.model, &change.location.outbox))
+}
+
 /// Runs [`check_source`] for each entity and table that these changes come from.
 pub(super) async fn check_sources(conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
-    let distinct = changes
-        .iter()
-        .unique_by(|change| (&change.model, &change.location.outbox))
-        .collect_vec();
-    for change in distinct {
+    for change in one_per_source(changes).collect_vec() {
         if let Some(entity) = change.entity() {
             check_source(conn, entity, &change.location.outbox).await?;
         }

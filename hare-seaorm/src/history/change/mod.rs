@@ -365,11 +365,8 @@ impl fmt::Debug for EventLocation {
     }
 }
 
-/// A field that has a different name in older events.
-struct FieldRename {
-    former: &'static str,
-    current: &'static str,
-}
+/// A field's name in older events, and its current name.
+type FieldRename = (&'static str, &'static str);
 
 /// Returns the entity's field renames that apply to the event with this image.
 ///
@@ -380,29 +377,22 @@ fn field_renames(entity: &AnyEntity, image: &Image) -> Vec<FieldRename> {
     entity
         .model_columns()
         .filter(|column| !image.contains_key(column.field))
-        .flat_map(|column| {
-            column.former_fields.iter().map(|&former| FieldRename {
-                former,
-                current: column.field,
-            })
-        })
-        .filter(|rename| !is_current(rename.former))
+        .flat_map(|it| it.former_fields.iter().map(|&former| (former, it.field)))
+        .filter(|(former, _)| !is_current(former))
         .collect()
 }
 
 /// Returns the current name of a field, which is `name` itself unless the field was renamed.
 fn current_name(name: &str, renames: &[FieldRename]) -> String {
-    let rename = renames.iter().find(|rename| rename.former == name);
-    rename.map_or(name, |rename| rename.current).to_owned()
+    let rename = renames.iter().find(|(former, _)| *former == name);
+    rename.map_or(name, |(_, current)| current).to_owned()
 }
 
 /// Gives the members of a JSON object their current names.
 fn rename_members(object: &mut JsonText, renames: &[FieldRename]) {
-    let members: Image = parse_object(Some(object))
-        .into_iter()
-        .map(|(name, value)| (current_name(&name, renames), value))
-        .collect();
-    set_members(object, &members);
+    let rename = |(name, value): (String, _)| (current_name(&name, renames), value);
+    let members = parse_object(Some(object)).into_iter().map(rename);
+    set_members(object, &members.collect());
 }
 
 fn set_members(object: &mut JsonText, members: &Image) {

@@ -48,14 +48,10 @@ pub(in crate::history) async fn sort_changes(
 /// and `hare_history`. If `changes` has both copies, the copy from `hare_history` is kept.
 fn remove_outbox_copies(changes: &mut Vec<Change>) {
     let history = TableName::of::<Entity>();
-    let ids_in_history: HashSet<_> = changes
-        .iter()
-        .filter(|change| change.location.outbox == history)
-        .map(|change| change.event_id)
-        .collect();
-    changes.retain(|change| {
-        change.location.outbox == history || !ids_in_history.contains(&change.event_id)
-    });
+    let is_copy = |change: &Change| change.location.outbox == history;
+    let copies = changes.iter().filter(|change| is_copy(change));
+    let copied: HashSet<_> = copies.map(|change| change.event_id).collect();
+    changes.retain(|change| is_copy(change) || !copied.contains(&change.event_id));
 }
 
 /// Orders two changes from different outboxes by the database's clock. On a tie, a change caused by
@@ -98,13 +94,10 @@ fn may_cascade_from(sqlite_foreign_keys: &[ForeignKey], effect: &Change, cause: 
 /// Returns true if `child` references `parent`, directly or through other tables.
 fn references(sqlite_foreign_keys: &[ForeignKey], child: &TableName, parent: &TableName) -> bool {
     // A breadth-first search from `parent`. `reached[next..]` is the queue.
-    let mut reached = vec![parent];
-    let mut next = 0;
-    while let Some(table) = reached.get(next).copied() {
-        for key in sqlite_foreign_keys
-            .iter()
-            .filter(|key| key.parent.is(table, DbBackend::Sqlite))
-        {
+    let (mut reached, mut next) = (vec![parent], 0);
+    while let Some(&table) = reached.get(next) {
+        let keys = sqlite_foreign_keys.iter();
+        for key in keys.filter(|key| key.parent.is(table, DbBackend::Sqlite)) {
             if key.child.is(child, DbBackend::Sqlite) {
                 return true;
             }

@@ -104,12 +104,10 @@ impl RecordedRow {
         other: &Self,
         mut columns: impl Iterator<Item = &'c Column>,
     ) -> bool {
-        columns.all(
-            |column| match (self.image.get(column.field), other.image.get(column.field)) {
-                (Some(a), Some(b)) => json_eq(a, b) || is_equal_value(column, a, b),
-                _ => true,
-            },
-        )
+        columns.all(|column| {
+            let both = (self.image.get(column.field)).zip(other.image.get(column.field));
+            both.is_none_or(|(a, b)| json_eq(a, b) || is_equal_value(column, a, b))
+        })
     }
 
     /// Returns the columns in which the two images do not [agree](Self::agrees_with).

@@ -15,7 +15,7 @@ use super::erased_column::ErasedColumn;
 use super::erased_table::ErasedTable;
 use super::options::EraseOptions;
 use super::{erase_error, reference, remaining_columns};
-use crate::capture::{self, AnyEntity, CapturedEntity, TableName};
+use crate::capture::{self, AnyEntity, CapturedEntity, Column, TableName};
 #[cfg(feature = "rbac")]
 use crate::capture::{Operation, check_permission, table_ref};
 use crate::connection::{Conn, attribution};
@@ -31,7 +31,6 @@ use crate::store::history::{
 use crate::store::queue::attempts;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
-use crate::store::subscriptions::erasure as deliveries;
 
 /// The events that [`erase_column`] changed, and the places that can still hold the values.
 ///
@@ -162,10 +161,8 @@ async fn erase_on(
 /// Returns every name under which events can contain `field`.
 fn field_names(entity: &AnyEntity, field: &str) -> Result<Vec<&'static str>, Error> {
     let invalid = |reason: &str| {
-        Error::validation(
-            format!("the erased field `{field}` of `{}`", entity.label),
-            reason,
-        )
+        let what = format!("the erased field `{field}` of `{}`", entity.label);
+        Error::validation(what, reason)
     };
     if let Some(removed) = entity.removed_fields.iter().find(|name| **name == field) {
         return Ok(vec![*removed]);
@@ -180,26 +177,18 @@ fn field_names(entity: &AnyEntity, field: &str) -> Result<Vec<&'static str>, Err
         Some(column) if column.is_key => Err(invalid(
             "it is part of the primary key; use `history::erase_with` and its option `keys`",
         )),
-        Some(column) => Ok(column
-            .former_fields
-            .iter()
-            .copied()
-            .chain([column.field])
-            .collect()),
+        Some(column) => Ok([column.former_fields, &[column.field]].concat()),
     }
 }
 
 fn initial_report(entity: &AnyEntity, column: &ErasedColumn) -> ColumnErasureReport {
     let mut remaining = remaining_columns(entity, &EraseOptions::new());
-    let is_in_ordering_key = entity
-        .ordering_columns()
-        .any(|recorded| column.fields.contains(&recorded.field));
+    let is_erased = |recorded: &Column| column.fields.contains(&recorded.field);
+    let is_in_ordering_key = entity.ordering_columns().any(is_erased);
     if is_in_ordering_key || entity.ordering_key_with.is_some() {
         remaining.push("ordering_key");
     }
-    let is_in_images = entity
-        .image_columns()
-        .any(|recorded| column.fields.contains(&recorded.field));
+    let is_in_images = entity.image_columns().any(is_erased);
     ColumnErasureReport {
         is_still_captured: (entity.has_images() && is_in_images) || is_in_ordering_key,
         remaining_columns: remaining.into_iter().map(str::to_owned).collect(),
@@ -251,7 +240,7 @@ async fn erase_in_table(
         let outcome = target.in_transaction(conn, move |conn, target| {
             Box::pin(async move { rewrite(conn, &target, events, &column).await })
         });
-        let Rewritten { changed, awaited } = outcome.await.map_err(erase_error)?;
+        let (changed, awaited) = outcome.await.map_err(erase_error)?;
         report.undelivered += awaited;
         if target.is_outbox {
             report.outbox_events += changed;
@@ -275,44 +264,31 @@ fn with_column(
         let Some(removal) = column.remove_from(event.payload.as_str()) else {
             continue;
         };
-        let headers = parse_object(Some(&event.headers)).into_keys();
-        report
-            .remaining_headers
-            .extend(headers.filter(|name| name != BACKFILL_HEADER));
+        let mut headers = parse_object(Some(&event.headers));
+        headers.remove(BACKFILL_HEADER);
+        report.remaining_headers.extend(headers.into_keys());
         report.remaining_extensions.extend(removal.extensions);
-        if removal.payload.is_some() {
-            found.push(EventRef {
-                sequence: event.sequence,
-                id: event.id,
-            });
-        } else {
-            erased.push(event.id);
+        let (sequence, id) = (event.sequence, event.id);
+        match removal.payload {
+            Some(_) => found.push(EventRef { sequence, id }),
+            None => erased.push(id),
         }
     }
     (found, erased)
 }
 
-/// The numbers of events that [`rewrite`] has changed, and has left because they are queued again.
-struct Rewritten {
-    changed: usize,
-    awaited: usize,
-}
-
-/// Removes the column and the recorded delivery errors from `events`, in a transaction.
+/// Removes the column and the recorded delivery errors from `events`, in a transaction. Returns
+/// the numbers of events that it has changed, and has left because they are queued again.
 async fn rewrite(
     conn: Conn<'_>,
     target: &ErasedTable,
     mut events: Vec<EventRef>,
     column: &ErasedColumn,
-) -> Result<Rewritten, DbErr> {
-    let names = &target.names;
+) -> Result<(usize, usize), DbErr> {
     let locked = target.lock(conn, &events).await?;
     events.retain(|event| !locked.awaited.contains(&event.id));
     // The errors go first, because a repeated call skips the events that lack the column.
-    if target.is_outbox {
-        deliveries::clear(conn, names, "last_error", &events).await?;
-    }
-    attempts::remove(conn, &events.iter().map(|event| event.id).collect_vec()).await?;
+    target.clear_deliveries(conn, &events, false).await?;
     let mut erased = Vec::new();
     for event in locked.delivered {
         let removal = column.remove_from(event.payload.as_str());
@@ -326,9 +302,6 @@ async fn rewrite(
     }
     // The statement is padded with copies of the last payload, so put the smallest one last.
     erased.sort_by_key(|event| Reverse(event.payload.as_ref().map(String::len)));
-    store::erase(conn, names, &erased, false).await?;
-    Ok(Rewritten {
-        changed: erased.len(),
-        awaited: locked.awaited.len(),
-    })
+    store::erase(conn, &target.names, &erased, false).await?;
+    Ok((erased.len(), locked.awaited.len()))
 }

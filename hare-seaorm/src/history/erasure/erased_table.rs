@@ -19,6 +19,7 @@ use crate::error::Error;
 use crate::history::entity::Entity;
 use crate::history::source::{read_error, table_names};
 use crate::store::history::{self as store, ReadMode, StoredPayload};
+use crate::store::queue::attempts;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::table::TableNames;
 use crate::store::subscriptions::erasure as deliveries;
@@ -27,6 +28,7 @@ use crate::transaction::{Written, atomic};
 /// An outbox or `hare_history`.
 #[derive(Clone)]
 pub(super) struct ErasedTable {
+    pub(super) table: TableName,
     pub(super) names: TableNames,
     /// False for `hare_history`, whose events are never delivered.
     pub(super) is_outbox: bool,
@@ -43,6 +45,7 @@ pub(super) struct LockedEvents {
 impl ErasedTable {
     pub(super) fn new(conn: Conn<'_>, table: &TableName) -> Self {
         Self {
+            table: table.clone(),
             names: table_names(conn, table),
             is_outbox: *table != TableName::of::<Entity>(),
         }
@@ -89,6 +92,23 @@ impl ErasedTable {
         Ok((is_dead_by_id.len() - dead_letters, dead_letters))
     }
 
+    /// Removes the recorded delivery errors of `events`, which may quote their values. With
+    /// `clears_keys`, also removes the ordering keys of their rows in subscriptions.
+    pub(super) async fn clear_deliveries(
+        &self,
+        conn: Conn<'_>,
+        events: &[EventRef],
+        clears_keys: bool,
+    ) -> Result<(), DbErr> {
+        if self.is_outbox {
+            deliveries::clear(conn, &self.names, "last_error", events).await?;
+            if clears_keys {
+                deliveries::clear(conn, &self.names, "ordering_key", events).await?;
+            }
+        }
+        attempts::remove(conn, &Vec::from_iter(events.iter().map(|event| event.id))).await
+    }
+
     /// Runs `work` in the caller's transaction, or in a new one on a pool.
     pub(super) async fn in_transaction<T, W>(&self, conn: Conn<'_>, work: W) -> Result<T, DbErr>
     where
@@ -120,12 +140,10 @@ impl ErasedTable {
         events: &[EventRef],
     ) -> Result<LockedEvents, DbErr> {
         let mut delivered = store::lock_payloads(conn, &self.names, events).await?;
-        let mut awaited: BTreeSet<Uuid> = delivered
-            .iter()
-            .filter(|event| self.is_outbox && event.published_at.is_none())
-            .map(|event| event.id)
-            .collect();
+        let mut awaited = BTreeSet::new();
         if self.is_outbox {
+            let unpublished = delivered.iter().filter(|it| it.published_at.is_none());
+            awaited.extend(unpublished.map(|event| event.id));
             let mode = ReadMode::LatestCommitted;
             let queued = deliveries::unpublished(conn, &self.names, events, mode).await?;
             awaited.extend(queued.into_iter().map(|event| event.id));

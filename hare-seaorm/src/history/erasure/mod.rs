@@ -28,7 +28,7 @@ use super::change::Change;
 use super::change::image::{Image, parse_object, to_json_text};
 use super::entity::Column;
 use super::scanner::Scanner;
-use super::source::{check_erasable, check_sources};
+use super::source::{check_erasable, check_sources, entities_of};
 #[cfg(feature = "rbac")]
 use crate::capture::check_permission;
 use crate::capture::{AnyEntity, Operation, TableName, table_ref};
@@ -38,7 +38,6 @@ use crate::json::JsonText;
 use crate::store::history::{
     self as store, Direction, ErasedEvent, EventFilter, EventSearch, StoredPayload,
 };
-use crate::store::queue::attempts;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::conventions::backfill::BACKFILL_HEADER;
 use crate::store::sql::conventions::erased::{KEPT_KEYS, NOT_ERASED_HEADER};
@@ -130,13 +129,12 @@ async fn erase_on(
 ) -> Result<ErasureReport, Error> {
     options.check(conn.backend() == DbBackend::Postgres)?;
     check_sources(conn, changes).await?;
-    let snapshots = if options.keeps_values {
-        Vec::new()
-    } else {
-        unlisted_snapshots(conn, changes)
+    let mut snapshots = Vec::new();
+    if !options.keeps_values {
+        snapshots = unlisted_snapshots(conn, changes)
             .await
-            .map_err(erase_error)?
-    };
+            .map_err(erase_error)?;
+    }
     let ids_by_table = changes
         .iter()
         .chain(&snapshots)
@@ -197,15 +195,14 @@ fn requeued_error(id: Uuid) -> Error {
 }
 
 /// The events to erase in one table.
-struct TableErasure<'t> {
-    table: &'t TableName,
+struct TableErasure {
     target: ErasedTable,
     events: Vec<StoredPayload>,
 }
 
-impl<'t> TableErasure<'t> {
+impl TableErasure {
     /// Reads the events with these ids, and fails if a consumer may still receive one.
-    async fn load(conn: Conn<'_>, table: &'t TableName, ids: &[Uuid]) -> Result<Self, Error> {
+    async fn load(conn: Conn<'_>, table: &TableName, ids: &[Uuid]) -> Result<Self, Error> {
         #[cfg(feature = "rbac")]
         check_permission(conn, &table_ref(table), Operation::Update).map_err(erase_error)?;
         check_erasable(conn, table).await?;
@@ -230,11 +227,7 @@ impl<'t> TableErasure<'t> {
             let references = events.iter().map(reference).collect_vec();
             check_received(conn, &target.names, &references).await?;
         }
-        Ok(Self {
-            table,
-            target,
-            events,
-        })
+        Ok(Self { target, events })
     }
 
     /// Fails if a row of `changes` has further events under the same ordering keys. An event
@@ -242,19 +235,13 @@ impl<'t> TableErasure<'t> {
     /// The events after a delete belong to another row.
     async fn check_whole_rows(&self, conn: Conn<'_>, changes: &[Change]) -> Result<(), Error> {
         let ids: HashSet<Uuid> = self.events.iter().map(|event| event.id).collect();
-        let rows: HashSet<_> = changes
-            .iter()
-            .map(|change| (change.model.as_str(), change.pk.as_str()))
-            .collect();
-        let keys = self
-            .events
-            .iter()
-            .filter_map(|event| event.ordering_key.clone())
-            .unique()
-            .collect_vec();
+        let rows = changes.iter().map(|it| (it.model.as_str(), it.pk.as_str()));
+        let rows: HashSet<_> = rows.collect();
+        let keys = self.events.iter().filter_map(|it| it.ordering_key.clone());
+        let keys = keys.unique().collect_vec();
         for keys in keys.chunks(deliveries::MAX_SEARCHED_KEYS) {
             let search = EventSearch::all(EventFilter::Keys(keys.to_vec()), Direction::OldestFirst);
-            let mut scanner = Scanner::new(conn, self.table, search, usize::MAX);
+            let mut scanner = Scanner::new(conn, &self.target.table, search, usize::MAX);
             let mut previous_ids = HashMap::new();
             while let Some(mut found) = scanner.next_changes().await.map_err(erase_error)? {
                 found.retain(|change| rows.contains(&(change.model.as_str(), change.pk.as_str())));
@@ -286,9 +273,9 @@ impl<'t> TableErasure<'t> {
             return result.await.map_err(erase_error);
         }
         for chunk in references.chunks(store::MAX_LOCKED_EVENTS) {
-            let (table, chunk, options) = (self.table.clone(), chunk.to_vec(), options.clone());
+            let (chunk, options) = (chunk.to_vec(), options.clone());
             let awaited = self.target.in_transaction(conn, move |conn, target| {
-                Box::pin(async move { rewrite(conn, &table, &target, &chunk, &options).await })
+                Box::pin(async move { rewrite(conn, &target, &chunk, &options).await })
             });
             if let Some(id) = awaited.await.map_err(erase_error)? {
                 return Err(requeued_error(id));
@@ -301,40 +288,23 @@ impl<'t> TableErasure<'t> {
 /// Erases `events`, in a transaction. If a consumer awaits one, returns its id and erases none.
 async fn rewrite(
     conn: Conn<'_>,
-    table: &TableName,
     target: &ErasedTable,
     events: &[EventRef],
     options: &EraseOptions,
 ) -> Result<Option<Uuid>, DbErr> {
     let locked = target.lock(conn, events).await?;
     if locked.awaited.is_empty() {
-        erase_copies(conn, table, target, events, options).await?;
+        target
+            .clear_deliveries(conn, events, options.erases_keys)
+            .await?;
+        if let Some(columns) = options.columns.get(&target.table) {
+            let ids = events.iter().map(|event| event.id).collect_vec();
+            let values = columns.clone().into_values();
+            store::overwrite_columns(conn, table_ref(&target.table), &ids, &values).await?;
+        }
         store_erased(conn, target, &locked.delivered, options).await?;
     }
     Ok(locked.awaited.first().copied())
-}
-
-/// Erases the values of `events` that other tables and custom columns hold.
-async fn erase_copies(
-    conn: Conn<'_>,
-    table: &TableName,
-    target: &ErasedTable,
-    events: &[EventRef],
-    options: &EraseOptions,
-) -> Result<(), DbErr> {
-    if target.is_outbox {
-        deliveries::clear(conn, &target.names, "last_error", events).await?;
-        if options.erases_keys {
-            deliveries::clear(conn, &target.names, "ordering_key", events).await?;
-        }
-    }
-    let ids = events.iter().map(|event| event.id).collect_vec();
-    attempts::remove(conn, &ids).await?;
-    if let Some(columns) = options.columns.get(table) {
-        let values = columns.clone().into_values();
-        store::overwrite_columns(conn, table_ref(table), &ids, &values).await?;
-    }
-    Ok(())
 }
 
 async fn store_erased(
@@ -373,11 +343,7 @@ fn erased(event: &StoredPayload, options: &EraseOptions) -> ErasedEvent {
     }
 }
 
-fn report(
-    erasures: &[TableErasure<'_>],
-    changes: &[Change],
-    options: &EraseOptions,
-) -> ErasureReport {
+fn report(erasures: &[TableErasure], changes: &[Change], options: &EraseOptions) -> ErasureReport {
     let events = erasures.iter().flat_map(|erasure| &erasure.events);
     let count = events.clone().unique_by(|event| event.id).count();
     let remaining_headers = events
@@ -414,22 +380,11 @@ fn has_values_in_topic(entity: &AnyEntity) -> bool {
     entity.topic_with.is_some() || entity.has_tenant_topics()
 }
 
-fn entities_of(changes: &[Change]) -> impl Iterator<Item = &'static AnyEntity> {
-    changes
-        .iter()
-        .unique_by(|change| (&change.model, &change.location.outbox))
-        .filter_map(Change::entity)
-}
-
 /// Returns the tables that may hold a copy of a change's event, possibly with duplicates.
 fn tables_of(change: &Change) -> impl Iterator<Item = &TableName> {
-    let outbox_and_history = change
-        .entity()
-        .and_then(|entity| Some([&entity.outbox.table, &entity.history.as_ref()?.table]));
-    outbox_and_history
-        .into_iter()
-        .flatten()
-        .chain([&change.location.outbox])
+    let both =
+        (change.entity()).and_then(|it| Some([&it.outbox.table, &it.history.as_ref()?.table]));
+    both.into_iter().flatten().chain([&change.location.outbox])
 }
 
 /// Returns a change's payload with only the [`KEPT_KEYS`], which drops `before`, `after` and

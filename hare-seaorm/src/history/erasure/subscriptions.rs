@@ -10,7 +10,7 @@ use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
 use crate::history::change::keys::{key_from_pk, key_text_from_pk};
-use crate::history::source::table_names;
+use crate::history::source::{entities_of, table_names};
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::table::TableNames;
 use crate::store::subscriptions::erasure::{self as store, BACKFILL_PAGE_SIZE, MAX_SEARCHED_KEYS};
@@ -55,10 +55,7 @@ pub(super) async fn unlisted_snapshots(
     conn: Conn<'_>,
     changes: &[Change],
 ) -> Result<Vec<Change>, DbErr> {
-    let entities = changes
-        .iter()
-        .unique_by(|change| (&change.model, &change.location.outbox))
-        .filter_map(Change::entity)
+    let entities = entities_of(changes)
         .filter(|entity| entity.history.is_some())
         .unique_by(|entity| entity.id)
         .collect_vec();
@@ -79,24 +76,16 @@ async fn snapshots_of(
     if conn.is_mock() {
         return Ok(Vec::new());
     }
-    let rows: HashSet<String> = changes
-        .iter()
-        .filter_map(|change| row_of(entity, change))
-        .collect();
+    let rows: HashSet<_> = changes.iter().filter_map(|it| row_of(entity, it)).collect();
     let is_wanted = |change: &Change| {
         change.is_snapshot && row_of(entity, change).is_some_and(|row| rows.contains(&row))
     };
     let own = changes.iter().filter(|it| it.model == entity.label);
-    if let Some(lists) = own
-        .map(|it| it.location.backfilled.as_ref())
-        .collect::<Option<Vec<_>>>()
-    {
+    let lists: Option<Vec<_>> = own.map(|it| it.location.backfilled.as_ref()).collect();
+    if let Some(lists) = lists {
         let lists = lists.into_iter().unique_by(|list| list.as_ptr().addr());
-        return Ok(lists
-            .flat_map(|list| list.iter())
-            .filter(|it| is_wanted(it))
-            .cloned()
-            .collect());
+        let snapshots = lists.flat_map(|list| list.iter());
+        return Ok(snapshots.filter(|it| is_wanted(it)).cloned().collect());
     }
     let keys = ordering_keys(entity, changes)?;
     let searches: Vec<Option<&[String]>> = match &keys {

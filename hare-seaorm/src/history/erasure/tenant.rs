@@ -29,11 +29,9 @@ use crate::history::source::{check_erasable, check_source, table_names};
 use crate::outbox;
 use crate::store::catalog::{column_names, table_exists};
 use crate::store::history::{self as store, Direction, EventSearch};
-use crate::store::queue::attempts;
 use crate::store::queue::publish::EventRef;
 use crate::store::sql::conventions::erased::TOMBSTONE;
 use crate::store::sql::table::is_library_column;
-use crate::store::subscriptions::erasure as deliveries;
 
 /// The events that [`erase_tenant`] has erased, and the places that can still hold the tenant's
 /// data.
@@ -173,9 +171,8 @@ impl TenantErasure<'_> {
                 let problem = "the database has no outbox: check the URL, and run the migrations";
                 return Err(ConfigError::new(problem).into());
             }
-            let copies = tables
-                .contains(&&history)
-                .then(|| ErasedTable::new(conn, &history));
+            let has_history = tables.contains(&&history);
+            let copies = has_history.then(|| ErasedTable::new(conn, &history));
             for table in tables {
                 let erased = self.erase_in(conn, table, copies.as_ref(), &mut report);
                 erased.await.map_err(erase_error)?;
@@ -213,11 +210,11 @@ impl TenantErasure<'_> {
         let mut tenant_columns = self.outboxes[table].iter().copied();
         let column = tenant_columns.find(|name| columns.iter().any(|it| it == name));
         let remains = |name: &String| !is_library_column(name) && Some(name.as_str()) != column;
-        report
-            .remaining_columns
-            .extend(columns.into_iter().filter(remains));
+        let remaining = columns.into_iter().filter(remains);
+        report.remaining_columns.extend(remaining);
 
-        let (possible, certain) = self.selector.searches(&target.names, column);
+        let (possible, certain) = self.selector.search.filters(&target.names, column);
+        // All events of the second search are the tenant's, because they have it in `column`.
         for (filter, is_certain) in [(Some(possible), false), (certain, true)] {
             let Some(filter) = filter else { continue };
             let search = EventSearch::all(filter, Direction::OldestFirst);
@@ -324,12 +321,7 @@ async fn overwrite(
 ) -> Result<Vec<EventRef>, DbErr> {
     let locked = target.lock(conn, &events).await?;
     events.retain(|event| !locked.awaited.contains(&event.id));
-    if target.is_outbox {
-        for column in ["last_error", "ordering_key"] {
-            deliveries::clear(conn, &target.names, column, &events).await?;
-        }
-    }
-    attempts::remove(conn, &events.iter().map(|event| event.id).collect_vec()).await?;
+    target.clear_deliveries(conn, &events, true).await?;
     store::overwrite_with_tombstones(conn, &target.names, &events).await?;
     Ok(events)
 }

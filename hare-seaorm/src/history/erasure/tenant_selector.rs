@@ -14,8 +14,7 @@ use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::handler::label::label_of;
 use crate::history::change::Change;
 use crate::history::change::image::parse_object;
-use crate::store::history::{EventFilter, StoredEvent, TenantSearch};
-use crate::store::sql::table::TableNames;
+use crate::store::history::{StoredEvent, TenantSearch};
 
 /// The member of a change that has the primary key.
 const PK: &str = "pk";
@@ -30,7 +29,7 @@ pub(super) enum Owner {
 
 /// Selects the events of one tenant, by the entities of this program or by the names of fields.
 pub(crate) struct TenantSelector {
-    search: TenantSearch,
+    pub(super) search: TenantSearch,
     /// Whether `search.fields` applies to every change, because the entities are unknown.
     pub(super) is_for_any_entity: bool,
 }
@@ -90,16 +89,6 @@ impl TenantSelector {
         })
     }
 
-    /// Returns searches that find each possible event of the tenant once. All events of the second
-    /// one are the tenant's, because they have it in `column`.
-    pub(super) fn searches(
-        &self,
-        names: &TableNames,
-        column: Option<&str>,
-    ) -> (EventFilter, Option<EventFilter>) {
-        self.search.filters(names, column)
-    }
-
     pub(super) fn owner(&self, table: &TableName, topic: &str, event: StoredEvent) -> Owner {
         let patterns = self.search.topics.included.iter().flatten();
         let matching = patterns.filter(|it| it.matches(topic)).collect_vec();
@@ -117,13 +106,10 @@ impl TenantSelector {
                 .and_then(|entity| Some((entity, tenant_of(entity)?)));
             let fields = match declared.filter(|_| !self.is_for_any_entity) {
                 Some((entity, column)) => vec![member_name(entity, column)],
-                None => self
-                    .search
-                    .fields
-                    .iter()
-                    .map(String::as_str)
-                    .filter(|it| *it != PK)
-                    .collect(),
+                None => {
+                    let all = self.search.fields.iter().map(String::as_str);
+                    all.filter(|it| *it != PK).collect()
+                }
             };
             let in_row = self.is_in_row(&change, &fields);
             is_mentioned |= in_row == Some(true);
@@ -142,12 +128,12 @@ impl TenantSelector {
 
     /// Returns whether one of `fields` has the tenant, or `None` if the change lacks them all.
     fn is_in_row(&self, change: &Change, fields: &[&str]) -> Option<bool> {
-        let objects = [
-            change.before.as_ref(),
-            change.after.as_ref(),
-            Some(&change.pk),
-        ];
-        let members = objects.into_iter().flat_map(parse_object);
+        let objects = change
+            .before
+            .iter()
+            .chain(&change.after)
+            .chain([&change.pk]);
+        let members = objects.flat_map(|object| parse_object(Some(object)));
         let key = change.pk.parse::<Option<Box<RawValue>>>().ok().flatten();
         (members.chain(key.map(|key| (PK.to_owned(), key))))
             .filter(|(name, _)| fields.contains(&name.as_str()))

@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use itertools::{Itertools, izip};
+use itertools::{Itertools, iproduct, izip};
 use sea_orm::sea_query::{Expr, Query, UnionType};
 use sea_orm::{ConnectionTrait, Value};
 
@@ -36,10 +36,7 @@ pub(super) async fn take_indexed(
         return Ok(Vec::new());
     }
     let mut ordering_keys = Vec::new();
-    for (key, label) in keys
-        .values()
-        .cartesian_product(entity.labels().collect_vec())
-    {
+    for (key, label) in iproduct!(keys.values(), entity.labels().collect_vec()) {
         ordering_keys.extend(history_key(entity, label, key.clone())?);
     }
     let names = table_names(conn, table);
@@ -58,9 +55,8 @@ pub(super) async fn take_indexed(
             && pairs.all(|(previous, next)| is_delete(previous) == next.creates_row())
             && changes.iter().all(|it| KeyChange::of(entity, it).is_none())
     });
-    let open = by_key
-        .iter()
-        .filter(|(_, it)| !it.last().is_some_and(is_delete));
+    let is_closed = |changes: &[Change]| changes.last().is_some_and(is_delete);
+    let open = by_key.iter().filter(|(_, changes)| !is_closed(changes));
     let open = open.map(|(text, _)| keys[text].clone()).collect_vec();
     let Some(sample) = by_key.keys().next().map(|text| &keys[text]) else {
         return Ok(Vec::new());
@@ -77,7 +73,7 @@ pub(super) async fn take_indexed(
     let Some(existing) = existing else {
         return Ok(Vec::new());
     };
-    by_key.retain(|text, changes| existing.contains(text) || changes.last().is_some_and(is_delete));
+    by_key.retain(|text, changes| existing.contains(text) || is_closed(changes));
     keys.retain(|text, _| !by_key.contains_key(text));
     Ok(by_key.into_values().flatten().collect())
 }

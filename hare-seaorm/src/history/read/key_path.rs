@@ -31,10 +31,8 @@ pub(super) async fn load_row_changes(
     key: &Key,
 ) -> Result<Vec<Change>, Error> {
     let mut changes = Vec::new();
-    KeyPath::walk(conn, entity, key, Fetch::WholeKey, |change| {
-        changes.push(change)
-    })
-    .await?;
+    let collect = |change| changes.push(change);
+    KeyPath::walk(conn, entity, key, Fetch::WholeKey, collect).await?;
     changes.reverse();
     Ok(changes)
 }
@@ -53,11 +51,11 @@ enum Fetch {
 pub(super) struct KeyPath {
     entity: &'static AnyEntity,
     /// The key by which the history was requested.
-    key: Key,
+    pub(super) key: Key,
     /// The unread changes of the row's primary key, newest first.
     key_changes: Vec<KeyChange>,
     /// The sequence after which the unread part starts.
-    after: i64,
+    pub(super) after: i64,
 }
 
 /// An event that moved the row away from `old_key`.
@@ -151,12 +149,9 @@ impl KeyPath {
         for &sequence in key_changes {
             path.after = sequence.saturating_sub(1);
             let mut scan = path.scan_oldest_key(conn, Direction::OldestFirst, 1)?;
-            let key_change = scan
-                .next_change()
-                .await?
-                .filter(|change| change.location.sequence == sequence)
-                .and_then(|change| KeyChange::of(entity, &change));
-            let Some(key_change) = key_change else {
+            let change = scan.next_change().await?;
+            let change = change.filter(|change| change.location.sequence == sequence);
+            let Some(key_change) = change.and_then(|change| KeyChange::of(entity, &change)) else {
                 return Err(Error::cannot(
                     format!("continue the history of a row of `{}`", entity.label),
                     "an event that changed its primary key was deleted or erased after the \
@@ -167,14 +162,6 @@ impl KeyPath {
         }
         path.after = after;
         Ok(path)
-    }
-
-    pub(super) fn key(&self) -> &Key {
-        &self.key
-    }
-
-    pub(super) fn after(&self) -> i64 {
-        self.after
     }
 
     /// Returns the sequences of the unread key changes, newest first.
@@ -188,31 +175,25 @@ impl KeyPath {
         self.key_changes.retain(|next| next.sequence > sequence);
     }
 
-    /// Returns a reader of the unread changes. See [`Scanner::new`] for `expected`.
-    pub(super) fn read<'c>(
-        &self,
-        conn: Conn<'c>,
-        expected: usize,
-    ) -> Result<PathReader<'c>, Error> {
-        Ok(PathReader {
-            conn,
-            scan: self.scan_oldest_key(conn, Direction::OldestFirst, expected)?,
-            path: self.clone(),
-            expected,
-        })
+    /// Continues the path under its next key. Returns false if the row has no further key.
+    pub(super) fn leave_oldest_key(&mut self) -> bool {
+        let Some(key_change) = self.key_changes.pop() else {
+            return false;
+        };
+        // The key change itself is the row's first event under the next key.
+        self.after = key_change.sequence - 1;
+        true
     }
 
     /// Returns the oldest key of the path, and the change that moved the row away from it.
     fn oldest_key(&self) -> (&Key, Option<&KeyChange>) {
         let moved_by = self.key_changes.last();
-        (
-            moved_by.map_or(&self.key, |moved_by| &moved_by.old_key),
-            moved_by,
-        )
+        (moved_by.map_or(&self.key, |it| &it.old_key), moved_by)
     }
 
-    /// Starts a scan of the unread changes under the oldest key of the path.
-    fn scan_oldest_key<'c>(
+    /// Starts a scan of the unread changes under the oldest key of the path. See [`Scanner::new`]
+    /// for `expected`.
+    pub(super) fn scan_oldest_key<'c>(
         &self,
         conn: Conn<'c>,
         direction: Direction,
@@ -246,41 +227,11 @@ impl KeyPath {
         check_readable(conn, outbox)?;
         let keys = ordering_keys(self.entity, key)?;
         let names = table_names(conn, outbox);
-        let events = store::events_of_keys(conn, &names, &keys, 0, ReadMode::Snapshot)
-            .await
-            .map_err(read_error)?;
-        scan.fetched = events
-            .into_iter()
-            .filter_map(|event| Change::from_stored(outbox, event))
-            .collect();
-        Ok(scan)
-    }
-}
-
-/// Reads the changes along a [`KeyPath`], oldest first.
-pub(super) struct PathReader<'c> {
-    conn: Conn<'c>,
-    path: KeyPath,
-    /// The scan under the oldest key of `path`.
-    scan: KeyScan<'c>,
-    expected: usize,
-}
-
-impl PathReader<'_> {
-    pub(super) async fn next_change(&mut self) -> Result<Option<Change>, Error> {
-        loop {
-            if let Some(change) = self.scan.next_change().await? {
-                return Ok(Some(change));
-            }
-            let Some(key_change) = self.path.key_changes.pop() else {
-                return Ok(None);
-            };
-            // The key change itself is the row's first event under the next key.
-            self.path.after = key_change.sequence - 1;
-            self.scan =
-                self.path
-                    .scan_oldest_key(self.conn, Direction::OldestFirst, self.expected)?;
+        let events = store::events_of_keys(conn, &names, &keys, 0, ReadMode::Snapshot).await;
+        for event in events.map_err(read_error)? {
+            scan.fetched.extend(Change::from_stored(outbox, event));
         }
+        Ok(scan)
     }
 }
 
@@ -357,7 +308,7 @@ impl<'c> KeyScan<'c> {
         Ok(Start::After(0))
     }
 
-    async fn next_change(&mut self) -> Result<Option<Change>, Error> {
+    pub(super) async fn next_change(&mut self) -> Result<Option<Change>, Error> {
         loop {
             while let Some(change) = self.fetched.pop() {
                 if self.includes(&change) {
@@ -406,10 +357,8 @@ fn ordering_keys(entity: &'static AnyEntity, key: &Key) -> Result<Vec<String>, E
             "{reason}; add `history` to its capture options, or use `history::with_header` to \
              find changes by user or request"
         );
-        Error::cannot(
-            format!("load the history of a row of `{}`", entity.label),
-            reason,
-        )
+        let action = format!("load the history of a row of `{}`", entity.label);
+        Error::cannot(action, reason)
     };
     check_stored(entity)?;
     if entity.ordering_key_with.is_some() && entity.history.is_none() {

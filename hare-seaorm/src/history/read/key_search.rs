@@ -140,12 +140,9 @@ async fn load(
     }
     let mut without_insert = Vec::new();
     for (text, key) in keys {
-        match first_by_key.get(&text) {
-            Some(first) if first.creates_row() => {}
-            first => without_insert.push((
-                key,
-                first.map_or(RowState::Unknown, |it| RowState::before(it)),
-            )),
+        let first = first_by_key.get(&text).copied();
+        if !first.is_some_and(Change::creates_row) {
+            without_insert.push((key, first.map_or(RowState::Unknown, RowState::before)));
         }
     }
     if !without_insert.is_empty() {
@@ -186,10 +183,8 @@ impl KeySearch<'_> {
                 }
                 changes.push(change);
             }
-            let old_keys = by_text(
-                entity,
-                key_changes.iter().map(|it| it.old_key.clone()).collect(),
-            )?;
+            let old_keys = key_changes.iter().map(|it| it.old_key.clone());
+            let old_keys = by_text(entity, old_keys.collect())?;
             let earlier = (self.changes_of(&old_keys).await?.into_iter())
                 .into_group_map_by(|change| key_text_from_pk(entity, &change.pk));
             for key_change in &key_changes {
@@ -215,10 +210,8 @@ impl KeySearch<'_> {
             return Ok(changes);
         }
         let fold = |text: &str| text.replace(' ', "").to_lowercase();
-        let similar = keys
-            .iter()
-            .map(|(text, key)| (fold(text), key))
-            .into_group_map();
+        let similar = keys.iter().map(|(text, key)| (fold(text), key));
+        let similar = similar.into_group_map();
         // Whether the table treats a key's text as one of `keys`.
         let mut is_wanted: HashMap<_, _> = keys.keys().map(|text| (text.clone(), true)).collect();
         let filter = keys_search(entity, keys).filter(&table_names(conn, self.table));
@@ -227,11 +220,8 @@ impl KeySearch<'_> {
         while let Some(found) = scanner.next_changes().await.map_err(read_error)? {
             for change in found.into_iter().filter(|it| it.model == entity.label) {
                 let mut has_key = false;
-                let own_keys = [
-                    key_from_pk(entity, &change.pk),
-                    previous_key(entity, &change),
-                ];
-                for other in own_keys.into_iter().flatten() {
+                let new_key = key_from_pk(entity, &change.pk);
+                for other in new_key.into_iter().chain(previous_key(entity, &change)) {
                     let text = key_text(entity, other.clone())?;
                     if !is_wanted.contains_key(&text)
                         && let Some(similar) = similar.get(&fold(&text))
@@ -273,9 +263,7 @@ fn keys_search(entity: &AnyEntity, keys: &HashMap<String, Key>) -> KeysSearch {
         .flat_map(|it| it.former_fields.iter().chain([&it.field]));
     KeysSearch {
         labels: entity.labels().cloned().collect(),
-        field: column
-            .filter(|_| is_composite)
-            .map(|(_, column)| column.field),
+        field: column.filter(|_| is_composite).map(|(_, it)| it.field),
         tokens: index.map(tokens).unwrap_or_default(),
         words: without_token.map(words).collect(),
         key_fields: fields.copied().collect(),

@@ -93,21 +93,16 @@ impl<E: CapturedEntity> History<E> {
         };
         let entity = E::captured();
         let mut row = <E::ActiveModel as ActiveModelTrait>::default();
-        for column in entity
-            .model_columns()
-            .filter(|column| column.json_with.is_none())
-        {
+        for column in entity.model_columns().filter(|it| it.json_with.is_none()) {
             let typed = E::Column::iter().find(|typed| typed.as_str() == column.name);
             let Some((json, typed)) = recorded.json(column).zip(typed) else {
                 continue;
             };
             let value = value_from_json(column, json.get(), recorded.may_be_sql_null(column));
             if value.is_none_or(|value| row.try_set(typed, value).is_err()) {
+                let (field, label) = (column.field, &entity.label);
                 return Err(Error::validation(
-                    format!(
-                        "the column `{}` of `{}` in its history",
-                        column.field, entity.label
-                    ),
+                    format!("the column `{field}` of `{label}` in its history"),
                     "the field's type has changed and cannot hold the recorded value; read the \
                      value from `Change::after` instead",
                 ));
@@ -142,12 +137,8 @@ impl<E: CapturedEntity> History<E> {
     /// history cannot show them.
     fn values_at(&self, time: DateTimeUtc) -> Result<Option<RecordedRow>, Error> {
         let entity = E::captured();
-        let cannot_reconstruct = |reason: String| {
-            Error::cannot(
-                format!("reconstruct a row of `{}` at {time}", entity.label),
-                reason,
-            )
-        };
+        let action = || format!("reconstruct a row of `{}` at {time}", entity.label);
+        let cannot_reconstruct = |reason: String| Error::cannot(action(), reason);
         let mut recorded = match self.state_at(time).map_err(cannot_reconstruct)? {
             RowState::Absent => return Ok(None),
             RowState::Present(recorded) => recorded,
@@ -165,9 +156,7 @@ impl<E: CapturedEntity> History<E> {
         };
         // Fail if the event has a field that the entity does not know, and also lacks one of the
         // entity's fields. That suggests a field that was renamed without `renamed_from`.
-        let missing = entity
-            .image_columns()
-            .find(|column| recorded.never_had(column));
+        let missing = entity.image_columns().find(|it| recorded.never_had(it));
         if let Some((unknown, missing)) = recorded.unknown_field(entity).zip(missing) {
             return Err(cannot_reconstruct(format!(
                 "its event has the unknown field `{unknown}` and lacks `{}`; if the field was \
@@ -192,7 +181,7 @@ impl<E: CapturedEntity> History<E> {
     /// sources disagree, a write between them is missing from the history.
     fn state_at(&self, time: DateTimeUtc) -> Result<RowState, String> {
         let entity = E::captured();
-        let (earlier, later) = self.split_at(time);
+        let (earlier, later) = split_at(&self.changes, time);
         // Skip the completeness check if `time` is at or after the moment of loading. The row was
         // read from its table then, so its state is known even if events are missing.
         let is_present_time = later.is_empty() && time >= self.loaded_at;
@@ -266,25 +255,14 @@ impl<E: CapturedEntity> History<E> {
     /// result is then the time at which the row is known to be absent: that of the next change, or
     /// `loaded_at` if there is none.
     fn complete_from(&self, horizon: DateTimeUtc) -> DateTimeUtc {
-        let (earlier, later) = self.split_at(horizon);
+        let (earlier, later) = split_at(&self.changes, horizon);
         let may_have_existed = earlier
             .last()
             .map_or(later.is_empty(), |last| last.operation != Operation::Delete);
         if may_have_existed && matches!(self.state_before(later), RowState::Absent) {
-            later
-                .first()
-                .map_or(self.loaded_at, |next| next.occurred_at)
-        } else {
-            horizon
+            return later.first().map_or(self.loaded_at, |it| it.occurred_at);
         }
-    }
-
-    /// Returns the changes up to and including `time`, and those after it.
-    fn split_at(&self, time: DateTimeUtc) -> (&[Change], &[Change]) {
-        let index = self
-            .changes
-            .partition_point(|change| change.occurred_at <= time);
-        self.changes.split_at(index)
+        horizon
     }
 
     /// Returns the row's state before the first of the `later` changes, or its current state if
@@ -294,6 +272,11 @@ impl<E: CapturedEntity> History<E> {
             .first()
             .map_or_else(|| self.current.clone(), RowState::before)
     }
+}
+
+/// Returns the changes up to and including `time`, and those after it.
+pub(super) fn split_at(changes: &[Change], time: DateTimeUtc) -> (&[Change], &[Change]) {
+    changes.split_at(changes.partition_point(|change| change.occurred_at <= time))
 }
 
 /// What is known about a row at some time.
@@ -318,9 +301,7 @@ impl RowState {
         match change.operation {
             _ if change.is_snapshot => Self::after(change),
             Operation::Insert => Self::Absent,
-            _ => change
-                .recorded_before()
-                .map_or(Self::WithoutValues, Self::Present),
+            _ => Self::existing(change.recorded_before()),
         }
     }
 
@@ -328,10 +309,12 @@ impl RowState {
     pub(super) fn after(change: &Change) -> Self {
         match change.operation {
             Operation::Delete => Self::Absent,
-            _ => change
-                .recorded_after()
-                .map_or(Self::WithoutValues, Self::Present),
+            _ => Self::existing(change.recorded_after()),
         }
+    }
+
+    fn existing(row: Option<RecordedRow>) -> Self {
+        row.map_or(Self::WithoutValues, Self::Present)
     }
 
     /// Returns true if the row must have been written between these two states, or is unreadable.
@@ -342,13 +325,10 @@ impl RowState {
             // Skip columns with a custom serialiser (`json_with`). If the serialiser encrypts, for
             // example, an unchanged value can have different JSON each time. Also skip columns that
             // `skip_unchanged` or `ignore` lets change without an event.
-            (Self::Present(a), Self::Present(b)) => !a.agrees_with(
-                b,
-                entity
-                    .image_columns()
-                    .filter(|column| column.json_with.is_none())
-                    .filter(|column| !entity.may_change_unrecorded(column)),
-            ),
+            (Self::Present(a), Self::Present(b)) => {
+                let columns = entity.image_columns().filter(|it| it.json_with.is_none());
+                !a.agrees_with(b, columns.filter(|it| !entity.may_change_unrecorded(it)))
+            }
             _ => false,
         }
     }

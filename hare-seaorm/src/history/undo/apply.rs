@@ -17,16 +17,17 @@ use sea_orm::{Condition, DbBackend, DbErr};
 
 use super::errors::{REVERT_MANUALLY, undo_error};
 use super::rows::execute_with_headers;
-use super::step::{SplitStep, Step, batch_statement};
+use super::step::{Step, batch_statement};
 use super::step_order::sort_steps;
 use crate::capture::{
-    Action, AnyEntity, ForeignKey, Key, Operation, ParentChange, lock_and_count, matches_keys,
+    Action, ForeignKey, Key, Operation, ParentChange, lock_and_count, matches_keys,
     resolve_stored_keys,
 };
 use crate::connection::Conn;
 use crate::error::{Error, ErrorClass};
 use crate::history::source::table_names;
 use crate::store::history as store;
+use crate::store::sql::table::TableNames;
 use crate::store::write::insert::BIND_LIMIT;
 use crate::transaction::{Written, atomic};
 
@@ -137,8 +138,8 @@ fn batches(steps: &[Step]) -> Vec<&[Step]> {
 struct StepRunner<'a> {
     conn: Conn<'a>,
     foreign_keys: &'a [ForeignKey],
-    /// The entities that the undo writes.
-    entities: Vec<&'static AnyEntity>,
+    /// The tables that the undo writes.
+    tables: Vec<TableNames>,
     /// The steps that could not be applied yet, and the later steps of their rows.
     blocked: Vec<Step>,
     /// The rows of the steps in `blocked`.
@@ -148,15 +149,6 @@ struct StepRunner<'a> {
     /// The constraints that were deferred when the first statement was blocked. `None` if no
     /// statement has been blocked.
     deferred_constraints: Option<Vec<String>>,
-}
-
-/// The blocked steps, divided into the steps that can be attempted now and the steps that must
-/// wait.
-struct BlockedSteps {
-    /// The first blocked step of each row, sorted by dependencies.
-    first: Vec<Step>,
-    /// The steps that must wait for an earlier step of their row, in their original order.
-    later: Vec<Step>,
 }
 
 /// The result of attempting a statement. A failure that ends the undo is an `Err` instead.
@@ -175,14 +167,11 @@ impl AttemptOutcome {
 
 impl<'a> StepRunner<'a> {
     fn new(conn: Conn<'a>, foreign_keys: &'a [ForeignKey], steps: &[Step]) -> Self {
+        let entities = steps.iter().map(|step| step.entity).unique_by(|it| it.id);
         Self {
             conn,
             foreign_keys,
-            entities: steps
-                .iter()
-                .map(|step| step.entity)
-                .unique_by(|entity| entity.id)
-                .collect(),
+            tables: entities.map(|it| table_names(conn, &it.table)).collect(),
             blocked: Vec::new(),
             blocked_rows: HashSet::new(),
             first_error: None,
@@ -194,9 +183,8 @@ impl<'a> StepRunner<'a> {
     /// already has a blocked step, its new step is added without an attempt. Returns true if any
     /// step was applied.
     async fn attempt_all(&mut self, steps: Vec<Step>) -> Result<bool, DbErr> {
-        let (waiting, ready): (Vec<_>, Vec<_>) = steps
-            .into_iter()
-            .partition(|step| self.is_row_blocked(step));
+        let must_wait = |step: &Step| row_ids(step).any(|row| self.blocked_rows.contains(&row));
+        let (waiting, ready): (Vec<_>, Vec<_>) = steps.into_iter().partition(must_wait);
         let mut made_progress = false;
         for batch in batches(&ready) {
             if batch.len() > 1 && self.attempt(batch).await?.is_applied() {
@@ -210,32 +198,25 @@ impl<'a> StepRunner<'a> {
                     AttemptOutcome::Applied => made_progress = true,
                     AttemptOutcome::Blocked(error) => {
                         self.first_error.get_or_insert(error);
-                        self.block(step.clone());
+                        self.block([step.clone()]);
                     }
                 }
             }
         }
-        self.block_all(waiting);
+        self.block(waiting);
         Ok(made_progress)
     }
 
-    fn is_row_blocked(&self, step: &Step) -> bool {
-        row_ids(step).any(|row| self.blocked_rows.contains(&row))
-    }
-
-    fn block(&mut self, step: Step) {
-        self.blocked_rows.extend(row_ids(&step));
-        self.blocked.push(step);
-    }
-
-    fn block_all(&mut self, steps: Vec<Step>) {
+    fn block(&mut self, steps: impl IntoIterator<Item = Step>) {
         for step in steps {
-            self.block(step);
+            self.blocked_rows.extend(row_ids(&step));
+            self.blocked.push(step);
         }
     }
 
-    /// Removes and returns all blocked steps.
-    fn take_blocked(&mut self) -> BlockedSteps {
+    /// Removes all blocked steps. Returns the first one of each row, sorted by dependencies, and
+    /// those that must wait for an earlier step of their row, in their original order.
+    fn take_blocked(&mut self) -> (Vec<Step>, Vec<Step>) {
         self.blocked_rows.clear();
         let mut seen_rows = HashSet::new();
         let (first, later) = mem::take(&mut self.blocked).into_iter().partition(|step| {
@@ -245,10 +226,8 @@ impl<'a> StepRunner<'a> {
             }
             is_first
         });
-        BlockedSteps {
-            first: sort_steps(first, self.foreign_keys, self.conn.backend()),
-            later,
-        }
+        let first = sort_steps(first, self.foreign_keys, self.conn.backend());
+        (first, later)
     }
 
     /// Retries the blocked steps in rounds, until none is left. If a round applies no step, tries
@@ -256,9 +235,9 @@ impl<'a> StepRunner<'a> {
     async fn retry_blocked(&mut self) -> Result<(), DbErr> {
         while !self.blocked.is_empty() {
             self.first_error = None;
-            let BlockedSteps { first, later } = self.take_blocked();
+            let (first, later) = self.take_blocked();
             let made_progress = self.attempt_all(first).await?;
-            self.block_all(later);
+            self.block(later);
             if !made_progress && !self.break_cycles().await? {
                 return Ok(());
             }
@@ -271,7 +250,7 @@ impl<'a> StepRunner<'a> {
     /// writes each, between which the row does not reference its parent. Returns true if any write
     /// succeeded.
     async fn break_cycles(&mut self) -> Result<bool, DbErr> {
-        let BlockedSteps { first, later } = self.take_blocked();
+        let (first, later) = self.take_blocked();
         let mut made_progress = false;
         for step in first {
             // An earlier split may already have broken the cycle, so try the whole step first.
@@ -280,9 +259,9 @@ impl<'a> StepRunner<'a> {
             }
             let second_half = self.attempt_split(&step).await?;
             made_progress |= second_half.is_some();
-            self.block(second_half.unwrap_or(step));
+            self.block([second_half.unwrap_or(step)]);
         }
-        self.block_all(later);
+        self.block(later);
         Ok(made_progress)
     }
 
@@ -296,17 +275,14 @@ impl<'a> StepRunner<'a> {
     async fn attempt_split(&mut self, step: &Step) -> Result<Option<Step>, DbErr> {
         let foreign_keys = self.foreign_keys;
         let backend = self.conn.backend();
-        let outgoing_keys = foreign_keys
-            .iter()
-            .filter(|key| key.child.is(&step.entity.table, backend))
-            .collect_vec();
+        let is_outgoing = |key: &&ForeignKey| key.child.is(&step.entity.table, backend);
+        let outgoing_keys = foreign_keys.iter().filter(is_outgoing).collect_vec();
         let mut key_sets = outgoing_keys.chunks(1).collect_vec();
         if outgoing_keys.len() > 1 {
             key_sets.push(outgoing_keys.as_slice());
         }
         for detached_keys in key_sets {
-            if let Some(SplitStep { first, second }) =
-                step.split(detached_keys, foreign_keys, backend)
+            if let Some((first, second)) = step.split(detached_keys, foreign_keys, backend)
                 && self.attempt(&[first]).await?.is_applied()
             {
                 return Ok(Some(second));
@@ -320,7 +296,7 @@ impl<'a> StepRunner<'a> {
     /// accept. For example, another row may have taken its unique value since. Returns true if any
     /// steps were merged.
     fn merge_blocked(&mut self) -> bool {
-        let BlockedSteps { mut first, later } = self.take_blocked();
+        let (mut first, later) = self.take_blocked();
         // Maps each row to the index of its step in `first`. The loop below removes a row's entry
         // at the row's second step, so that a third step is never merged. It could otherwise
         // overtake a second step that was not merged.
@@ -345,8 +321,8 @@ impl<'a> StepRunner<'a> {
                 unmerged.push(step);
             }
         }
-        self.block_all(first);
-        self.block_all(unmerged);
+        self.block(first);
+        self.block(unmerged);
         has_merged
     }
 
@@ -358,12 +334,8 @@ impl<'a> StepRunner<'a> {
     async fn attempt(&mut self, batch: &[Step]) -> Result<AttemptOutcome, DbErr> {
         let outcome = write_batch(self.conn, self.foreign_keys, batch).await?;
         if !outcome.is_applied() && self.deferred_constraints.is_none() {
-            let tables = self
-                .entities
-                .iter()
-                .map(|entity| table_names(self.conn, &entity.table))
-                .collect_vec();
-            self.deferred_constraints = Some(store::defer_constraints(self.conn, &tables).await?);
+            let deferred = store::defer_constraints(self.conn, &self.tables).await?;
+            self.deferred_constraints = Some(deferred);
         }
         Ok(outcome)
     }

@@ -35,28 +35,17 @@ impl ParsedChange {
                  `renamed_from`",
             )
         })?;
-        let missing_image = |side: &str| {
-            change.cannot_undo(format!(
+        // `without` is the operation whose events have no image of this `side`.
+        let image = |side: &str, row: Option<RecordedRow>, without: Operation| match row {
+            _ if change.operation == without => Ok(None),
+            Some(row) => Ok(Some(row)),
+            None => Err(change.cannot_undo(format!(
                 "the event does not contain the row {side} the change; it was erased, or was not \
                  written with `payload = \"before_and_after\"`"
-            ))
+            ))),
         };
-        let before = match change.operation {
-            Operation::Insert => None,
-            _ => Some(
-                change
-                    .recorded_before()
-                    .ok_or_else(|| missing_image("before"))?,
-            ),
-        };
-        let after = match change.operation {
-            Operation::Delete => None,
-            _ => Some(
-                change
-                    .recorded_after()
-                    .ok_or_else(|| missing_image("after"))?,
-            ),
-        };
+        let before = image("before", change.recorded_before(), Operation::Insert)?;
+        let after = image("after", change.recorded_after(), Operation::Delete)?;
         let key = key_from_pk(entity, &change.pk).ok_or_else(|| {
             change.cannot_undo(format!(
                 "the type of the primary key has changed; {REVERT_MANUALLY}"

@@ -105,11 +105,7 @@ impl Candidate<'_> {
         let assigned = change.changed.as_deref().unwrap_or_default();
         let mut differences = change.differences();
         differences.retain(|difference| assigned.contains(&difference.column));
-        let fields = || {
-            differences
-                .iter()
-                .map(|difference| difference.column.as_str())
-        };
+        let fields = || differences.iter().map(|it| it.column.as_str());
         fields().any(|field| field == self.column.field)
             && fields().all(|field| all.iter().any(|other| other.column.field == field))
     }
@@ -146,10 +142,8 @@ pub(super) async fn are_stamps(
         Ok(probed) => {
             savepoint.discard().await?;
             Ok(candidates.iter().all(|candidate| {
-                let was_assigned = later
-                    .iter()
-                    .any(|change| candidate.is_assigned_by(change, candidates));
-                candidate.is_stamp(current, &probed, was_assigned)
+                let assigns = |change: &&Change| candidate.is_assigned_by(change, candidates);
+                candidate.is_stamp(current, &probed, later.iter().any(assigns))
             }))
         }
         Err(error) if ErrorClass::of(&error) == Some(ErrorClass::Retryable) => {

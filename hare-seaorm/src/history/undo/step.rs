@@ -43,12 +43,6 @@ pub(super) struct Step {
 /// A column's name in the database, and the value to write to it.
 type Assignment = (&'static str, Expr);
 
-/// Two steps that together have the effect of one. See [`Step::split`].
-pub(super) struct SplitStep {
-    pub(super) first: Step,
-    pub(super) second: Step,
-}
-
 impl Step {
     /// Returns the step that reverses a change, or `None` if there is nothing to write.
     ///
@@ -61,28 +55,19 @@ impl Step {
         clocked: &[String],
         backend: DbBackend,
     ) -> Result<Option<Self>, Error> {
-        let ParsedChange {
-            entity,
-            change,
-            key,
-            old_key,
-            before,
-            after,
-        } = parsed;
+        let (entity, change) = (parsed.entity, parsed.change);
+        let (before, after) = (parsed.before, parsed.after);
         let is_in = |names: &[String], column: &Column| {
             names.iter().any(|it| same_name(it, column.name, backend))
         };
         let (operation, mut columns) = match (&before, &after) {
             (None, None) => return Ok(None),
             (None, Some(_)) => (Operation::Delete, Vec::new()),
-            (Some(before), None) => (
-                Operation::Insert,
-                inserted_columns(entity, &change, before)?,
-            ),
-            (Some(before), Some(after)) => (
-                Operation::Update,
-                updated_columns(entity, &change, before, after)?,
-            ),
+            (Some(row), None) => (Operation::Insert, inserted_columns(entity, &change, row)?),
+            (Some(before), Some(after)) => {
+                let columns = updated_columns(entity, &change, before, after)?;
+                (Operation::Update, columns)
+            }
         };
         columns.retain(|column| !is_in(generated, column));
         if operation == Operation::Update && columns.is_empty() {
@@ -105,7 +90,7 @@ impl Step {
         Ok(Some(Self {
             entity,
             change,
-            keys: [key, old_key].into_iter().dedup().collect(),
+            keys: [parsed.key, parsed.old_key].into_iter().dedup().collect(),
             operation,
             values,
             from: Arc::new(after.unwrap_or_default()),
@@ -151,7 +136,7 @@ impl Step {
         detached_keys: &[&ForeignKey],
         foreign_keys: &[ForeignKey],
         backend: DbBackend,
-    ) -> Option<SplitStep> {
+    ) -> Option<(Self, Self)> {
         let row = match self.operation {
             Operation::Insert => &self.to,
             Operation::Delete => &self.from,
@@ -169,44 +154,12 @@ impl Step {
             return None;
         }
         if self.operation == Operation::Delete {
-            Some(self.split_delete(placeholders))
-        } else {
-            Some(self.split_insert(&placeholders, references, backend))
+            return Some(self.split_delete(placeholders));
         }
-    }
-
-    /// Splits a delete into an update that writes the placeholders, followed by the delete.
-    fn split_delete(&self, placeholders: Vec<Assignment>) -> SplitStep {
-        // Remove the columns that the update overwrites from the delete's `from` row. If the delete
-        // still cannot run, it is split again, and `split` skips the columns that `from` lacks.
-        let mut row = RecordedRow::clone(&self.from);
-        for column in self.entity.model_columns() {
-            if placeholders.iter().any(|(name, _)| *name == column.name) {
-                row.image.remove(column.field);
-            }
-        }
-        SplitStep {
-            first: self.to_update(placeholders),
-            second: Self {
-                from: Arc::new(row),
-                ..self.clone()
-            },
-        }
-    }
-
-    /// Splits an insert into an insert that writes the placeholders, followed by an update that
-    /// writes the real `references`.
-    fn split_insert(
-        &self,
-        placeholders: &[Assignment],
-        references: Vec<Assignment>,
-        backend: DbBackend,
-    ) -> SplitStep {
+        // The insert writes the placeholders, and an update then writes the real references.
         let mut insert = self.clone();
         for (name, value) in &mut insert.values {
-            if let Some((_, placeholder)) =
-                placeholders.iter().find(|(detached, _)| detached == name)
-            {
+            if let Some((_, placeholder)) = placeholders.iter().find(|it| it.0 == *name) {
                 *value = placeholder.clone();
             }
         }
@@ -217,15 +170,24 @@ impl Step {
                 .is_some_and(|column| column.is_date && !column.is_key)
         };
         let dates = self.values.iter().filter(|(name, _)| is_date(name));
-        let values = references
-            .into_iter()
-            .chain(dates.cloned())
-            .unique_by(|(name, _)| *name)
-            .collect();
-        SplitStep {
-            first: insert,
-            second: self.to_update(values),
+        let values = references.into_iter().chain(dates.cloned());
+        let values = values.unique_by(|(name, _)| *name).collect();
+        Some((insert, self.to_update(values)))
+    }
+
+    /// Splits a delete into an update that writes the placeholders, followed by the delete.
+    fn split_delete(&self, placeholders: Vec<Assignment>) -> (Self, Self) {
+        // Remove the columns that the update overwrites from the delete's `from` row. If the delete
+        // still cannot run, it is split again, and `split` skips the columns that `from` lacks.
+        let mut row = RecordedRow::clone(&self.from);
+        for column in self.entity.model_columns() {
+            if placeholders.iter().any(|(name, _)| *name == column.name) {
+                row.image.remove(column.field);
+            }
         }
+        let mut delete = self.clone();
+        delete.from = Arc::new(row);
+        (self.to_update(placeholders), delete)
     }
 
     /// Returns a step that writes `values` to the same row with an update.
@@ -313,10 +275,8 @@ impl Step {
         let mut condition = Condition::all();
         for (column, value) in self.entity.key().zip(old_key.iter()) {
             let comparison = outgoing_keys.clone().find_map(|key| {
-                let index = key
-                    .columns
-                    .iter()
-                    .position(|name| same_name(name, column.name, backend))?;
+                let is_named = |name: &String| same_name(name, column.name, backend);
+                let index = key.columns.iter().position(is_named)?;
                 Some(key.column_equals(index, column.value_expr(value.clone())))
             });
             has_foreign_key |= comparison.is_some();
@@ -348,25 +308,19 @@ pub(super) fn batch_statement(
             }
             Write::insert(&insert, backend)
         }
-        Operation::Update => Write::update(
-            Query::update()
-                .table(table)
-                .values(first.values.iter().cloned())
-                .cond_where(
-                    Condition::any()
-                        .add(matches_keys(backend, first.entity, stored_keys))
-                        .add_option(first.cascaded_key_condition(foreign_keys, backend)),
-                ),
-            backend,
-        ),
-        Operation::Delete => Write::delete(
-            Query::delete().from_table(table).cond_where(matches_keys(
-                backend,
-                first.entity,
-                stored_keys,
-            )),
-            backend,
-        ),
+        Operation::Update => {
+            let is_target = Condition::any()
+                .add(matches_keys(backend, first.entity, stored_keys))
+                .add_option(first.cascaded_key_condition(foreign_keys, backend));
+            let mut update = Query::update();
+            update.table(table).values(first.values.iter().cloned());
+            Write::update(update.cond_where(is_target), backend)
+        }
+        Operation::Delete => {
+            let is_target = matches_keys(backend, first.entity, stored_keys);
+            let mut delete = Query::delete();
+            Write::delete(delete.from_table(table).cond_where(is_target), backend)
+        }
     }
 }
 
@@ -438,16 +392,11 @@ fn inserted_columns(
     // the delete. Leave it out of the insert. It then gets its default, as it did in the rows that
     // existed when it was added.
     let was_added_later = |column: &Column| {
-        column.may_be_null
-            && row.never_had(column)
-            && entity
-                .image_columns()
-                .any(|recorded| recorded.field == column.field)
+        let is_recorded = entity.image_columns().any(|it| it.field == column.field);
+        column.may_be_null && row.never_had(column) && is_recorded
     };
-    Ok(entity
-        .model_columns()
-        .filter(|column| !was_added_later(column))
-        .collect())
+    let columns = entity.model_columns();
+    Ok(columns.filter(|column| !was_added_later(column)).collect())
 }
 
 /// Returns the columns that an update changed. A column that the before image omits counts as
@@ -460,10 +409,7 @@ fn updated_columns(
 ) -> Result<Vec<&'static Column>, Error> {
     let assigned = change.changed.as_deref().unwrap_or_default();
     let differences = differences(&before.image, &after.image);
-    let mut fields = differences
-        .iter()
-        .map(|difference| &difference.column)
-        .chain(assigned);
+    let mut fields = differences.iter().map(|it| &it.column).chain(assigned);
     if let Some(name) = fields.find(|name| !is_known_field(entity, name)) {
         return Err(change.unknown_field_error(name));
     }

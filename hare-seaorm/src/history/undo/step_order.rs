@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 
+use itertools::Itertools;
 use sea_orm::DbBackend;
 
 use super::step::{Step, column_named};
@@ -22,14 +23,9 @@ pub(super) fn sort_steps(
     foreign_keys: &[ForeignKey],
     backend: DbBackend,
 ) -> Vec<Step> {
-    let resources: Vec<StepResources> = steps
-        .iter()
-        .map(|step| StepResources::of(step, foreign_keys, backend))
-        .collect();
-    let mut steps: Vec<_> = dependency_depths(&resources)
-        .into_iter()
-        .zip(steps)
-        .collect();
+    let resources = |step| StepResources::of(step, foreign_keys, backend);
+    let depths = dependency_depths(&Vec::from_iter(steps.iter().map(resources)));
+    let mut steps: Vec<_> = depths.into_iter().zip(steps).collect();
     // The sort is stable, so similar steps of equal depth stay adjacent and can share a statement.
     steps.sort_by_key(|(depth, _)| *depth);
     steps.into_iter().map(|(_, step)| step).collect()
@@ -45,11 +41,7 @@ fn dependency_depths(steps: &[StepResources]) -> Vec<usize> {
     let mut dependents = vec![Vec::new(); steps.len()];
     let mut unmet_needs = vec![0_usize; steps.len()];
     for (index, step) in steps.iter().enumerate() {
-        for &provider in step
-            .needs
-            .iter()
-            .filter_map(|resource| providers.get(resource))
-        {
+        for &provider in step.needs.iter().filter_map(|need| providers.get(need)) {
             if provider != index {
                 dependents[provider].push(index);
                 unmet_needs[index] += 1;
@@ -58,9 +50,7 @@ fn dependency_depths(steps: &[StepResources]) -> Vec<usize> {
     }
     // Kahn's algorithm, one depth at a time.
     let mut depths = vec![usize::MAX; steps.len()];
-    let mut ready: Vec<usize> = (0..steps.len())
-        .filter(|index| unmet_needs[*index] == 0)
-        .collect();
+    let mut ready = Vec::from_iter(unmet_needs.iter().positions(|&count| count == 0));
     let mut depth = 0;
     while !ready.is_empty() {
         for index in std::mem::take(&mut ready) {
@@ -116,13 +106,10 @@ impl StepResources {
             Operation::Insert => {
                 for (foreign_key_index, key) in foreign_keys.iter().enumerate() {
                     let parent_row = |names: &[String]| {
-                        let values = names
-                            .iter()
-                            .map(|name| non_null_json(&step.to, name))
-                            .collect::<Option<_>>()?;
+                        let values = names.iter().map(|name| non_null_json(&step.to, name));
                         Some(Resource::ParentRow {
                             foreign_key_index,
-                            values,
+                            values: values.collect::<Option<_>>()?,
                         })
                     };
                     if key.child.is(&entity.table, backend) {

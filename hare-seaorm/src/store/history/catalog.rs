@@ -66,18 +66,9 @@ pub(crate) async fn defer_constraints(
     if conn.backend() != DbBackend::Postgres {
         return Ok(Vec::new());
     }
-    let quoted_tables: Vec<String> = tables
-        .iter()
-        .map(|table| {
-            table_sql!(table, "{table}")
-                .into_statement(table.backend)
-                .sql
-        })
-        .collect();
-    let names: Vec<String> = all(&conn, deferrable_statement(&quoted_tables), |row| {
-        row.try_get("", "name")
-    })
-    .await?;
+    let quoted = |table: &TableNames| statement!(table, "{table}").sql;
+    let statement = deferrable_statement(&Vec::from_iter(tables.iter().map(quoted)));
+    let names: Vec<String> = all(&conn, statement, |row| row.try_get("", "name")).await?;
     set_constraints(conn, &names, "DEFERRED").await?;
     Ok(names)
 }
@@ -101,12 +92,8 @@ async fn set_constraints(conn: Conn<'_>, names: &[String], mode: &str) -> Result
 /// Builds the PostgreSQL query for the `DEFERRABLE INITIALLY IMMEDIATE` constraints that are on
 /// these tables or reference them.
 fn deferrable_statement(quoted_tables: &[String]) -> Statement {
-    let tables = Fragment::joined(
-        ", ",
-        quoted_tables
-            .iter()
-            .map(|table| sql!("to_regclass({table})", table = table.as_str())),
-    );
+    let oid = |table: &String| sql!("to_regclass({table})", table = table.as_str());
+    let tables = Fragment::joined(", ", quoted_tables.iter().map(oid));
     sql!(
         "SELECT DISTINCT c.connamespace::regnamespace::text || '.' || quote_ident(c.conname) AS name\
          \nFROM pg_catalog.pg_constraint AS c WHERE c.condeferrable AND NOT c.condeferred\

@@ -63,10 +63,7 @@ pub(crate) async fn lock_payloads(
 }
 
 fn lock_payloads_statement(names: &TableNames, events: &[EventRef]) -> Statement {
-    let (sequences, ids): (Vec<i64>, Vec<Uuid>) = events
-        .iter()
-        .map(|event| (event.sequence, event.id))
-        .unzip();
+    let (sequences, ids): (Vec<_>, Vec<_>) = events.iter().map(|it| (it.sequence, it.id)).unzip();
     let lock = match names.backend {
         DbBackend::Sqlite => "",
         _ => " FOR UPDATE",
@@ -133,16 +130,11 @@ fn erase_statement(names: &TableNames, events: &[ErasedEvent], clears_keys: bool
         _ => "{column} = CASE id{cases} ELSE {column} END, ",
     };
     let assignment = |column: &str, json_of: fn(&ErasedEvent) -> Option<&str>| {
-        let cases: Vec<Fragment> = events
-            .iter()
-            .filter_map(|new| {
-                Some(sql!(
-                    " WHEN {id} THEN {json}",
-                    id = new.event.id,
-                    json = json_of(new)?
-                ))
-            })
-            .collect();
+        let case = |new: &ErasedEvent| {
+            let (id, json) = (new.event.id, json_of(new)?);
+            Some(sql!(" WHEN {id} THEN {json}", id, json))
+        };
+        let cases = Vec::from_iter(events.iter().filter_map(case));
         if cases.is_empty() {
             return Fragment::default();
         }
@@ -152,17 +144,14 @@ fn erase_statement(names: &TableNames, events: &[ErasedEvent], clears_keys: bool
             cases = Fragment::joined("", pad(&cases).cloned()),
         )
     };
+    let keys = clears_keys.then_some("ordering_key = NULL, ");
     statement!(
         names,
         "UPDATE {table}{by_primary} SET {payloads}{headers}{keys}last_error = NULL\
          \nWHERE sequence IN ({sequences}) AND id IN ({ids})",
         payloads = assignment("payload", |new| new.payload.as_deref()),
         headers = assignment("headers", |new| new.headers.as_deref()),
-        keys = Fragment::text(if clears_keys {
-            "ordering_key = NULL, "
-        } else {
-            ""
-        }),
+        keys = Fragment::text(keys.unwrap_or_default()),
         ids = padded(&ids),
         sequences = padded(&sequences),
     )
@@ -224,11 +213,7 @@ fn overwrite_statement(
 ) -> Statement {
     let update = Query::update()
         .table(table)
-        .values(
-            values
-                .iter()
-                .map(|value| (value.column, value.expr.clone())),
-        )
+        .values(values.iter().map(|it| (it.column, it.expr.clone())))
         .and_where(Expr::col("id").is_in(pad(ids).copied()))
         .take();
     backend.build(&update)

@@ -49,11 +49,8 @@ impl KeysSearch {
             let has_words =
                 |words: &Vec<_>| sql!("(TRUE{words})", words = and_words(backend, words));
             conditions.extend(self.words.iter().map(has_words));
-            conditions.extend(
-                self.key_fields
-                    .iter()
-                    .map(|it| lists_as_changed(backend, it)),
-            );
+            let fields = self.key_fields.iter();
+            conditions.extend(fields.map(|field| lists_as_changed(backend, field)));
         }
         EventFilter::Field(table_sql!(
             names,
@@ -64,21 +61,15 @@ impl KeysSearch {
     }
 
     fn has_token(&self, backend: DbBackend) -> Fragment {
+        let after = |text, start: &str| after(backend, text, start);
         let payload = payload_text(backend);
         let text = match self.field {
             // The brace distinguishes the key from a field of it that is also named `pk`.
-            Some(field) => after(
-                backend,
-                after(backend, payload, "\"pk\":{"),
-                &format!("\"{field}\":"),
-            ),
-            None => after(backend, payload, "\"pk\":"),
+            Some(field) => after(after(payload, "\"pk\":{"), &format!("\"{field}\":")),
+            None => after(payload, "\"pk\":"),
         };
-        let window = sql!(
-            "SUBSTR({text}, 1, {length})",
-            text,
-            length = inline_number(WINDOW)
-        );
+        let length = inline_number(WINDOW);
+        let window = sql!("SUBSTR({text}, 1, {length})", text, length);
         let comparable = match backend {
             // Under a Turkish collation, the lower case of `I` would not be `i`.
             DbBackend::Postgres => "{value} COLLATE \"C\"",
@@ -107,17 +98,11 @@ impl KeysSearch {
 fn lists_as_changed(backend: DbBackend, field: &str) -> Fragment {
     const START: &str = "\"changed\":[";
     let list = until(backend, after(backend, payload_text(backend), START), "]");
-    let in_list = sql!(
-        "{found} > 0",
-        found = position(backend, list, &format!("\"{field}\""))
-    );
+    let found = position(backend, list, &format!("\"{field}\""));
+    let has_list = payload_contains(backend, START);
     match backend {
-        DbBackend::Postgres => in_list,
-        _ => sql!(
-            "({has_list} AND {in_list})",
-            has_list = payload_contains(backend, START),
-            in_list
-        ),
+        DbBackend::Postgres => sql!("{found} > 0", found),
+        _ => sql!("({has_list} AND {found} > 0)", has_list, found),
     }
 }
 
@@ -127,10 +112,8 @@ fn after(backend: DbBackend, text: Fragment, start: &str) -> Fragment {
     if backend == DbBackend::Postgres {
         return sql!("split_part({text}, {start}, 2)", text, start);
     }
-    let (found, length) = (
-        position(backend, text.clone(), start),
-        inline_number(start.len()),
-    );
+    let found = position(backend, text.clone(), start);
+    let length = inline_number(start.len());
     sql!("SUBSTR({text}, {found} + {length})", text, found, length)
 }
 

@@ -47,13 +47,8 @@ impl TenantSearch {
                 .extend(values.map(|it| payload_contains(backend, &format!("\"{field}\":{it}"))));
         }
         let any = Fragment::joined("\n  OR ", conditions);
-        let filter = |condition| {
-            EventFilter::Field(table_sql!(
-                names,
-                "{table} AS o WHERE {condition}",
-                condition
-            ))
-        };
+        let filter =
+            |test| EventFilter::Field(table_sql!(names, "{table} AS o WHERE {test}", test));
         let Some(column) = column else {
             return (filter(sql!("({any})", any)), None);
         };

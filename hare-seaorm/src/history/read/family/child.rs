@@ -3,6 +3,7 @@
 //! A change belongs to a family if its row had the parent's key before or after it. No other event
 //! is needed to decide that, so a page needs no state but its position.
 
+use itertools::Itertools;
 use sea_orm::{DbErr, Value};
 
 use super::{Family, Reference};
@@ -40,15 +41,14 @@ impl Child {
     ) -> Result<Self, Error> {
         let (entity, names) = (reference.entity, &reference.columns);
         let subject = format!("`{}` by ({})", entity.label, names.join(", "));
+        let invalid = |reason: String| Error::validation(format!("the children {subject}"), reason);
         let mismatch = || {
-            let key: Vec<_> = family.parent.key().map(|column| column.name).collect();
-            let reason = format!(
+            invalid(format!(
                 "the columns do not hold the primary key of `{}`; pass those that refer to ({}), \
                  in that order",
                 family.parent.label,
-                key.join(", "),
-            );
-            Error::validation(format!("the children {subject}"), reason)
+                family.parent.key().map(|column| column.name).join(", "),
+            ))
         };
         let cannot = |reason: &str| Error::cannot(format!("find the changes of {subject}"), reason);
         if names.len() != family.key.len() || reference.has_other_target {
@@ -58,12 +58,11 @@ impl Child {
         let key = names.iter().copied().zip(family.key.iter().cloned());
         for (name, value) in key.chain(reference.conditions.clone()) {
             let is_key = values.len() < names.len();
-            let mismatch = || {
-                if is_key {
-                    return mismatch();
-                }
-                let reason = format!("the value for `{name}` does not fit; pass one of its type");
-                Error::validation(format!("the children {subject}"), reason)
+            let mismatch = || match is_key {
+                true => mismatch(),
+                false => invalid(format!(
+                    "the value for `{name}` does not fit; pass one of its type"
+                )),
             };
             let column = entity.model_columns().find(|column| column.name == name);
             let column = column.ok_or_else(mismatch)?;
@@ -176,14 +175,11 @@ fn shows_moves(entity: &AnyEntity, column: &Column) -> bool {
 
 /// Returns false for types whose equal values can have different JSON, such as decimals and times.
 fn has_one_spelling(value: &Value) -> bool {
-    use Value::{
-        BigInt, BigUnsigned, Bytes, Enum, Int, SmallInt, SmallUnsigned, TinyInt, TinyUnsigned,
-        Unsigned, Uuid,
-    };
-    matches!(value, TinyInt(_) | SmallInt(_) | Int(_) | BigInt(_))
-        || matches!(
-            value,
-            TinyUnsigned(_) | SmallUnsigned(_) | Unsigned(_) | BigUnsigned(_)
-        )
-        || matches!(value, Value::String(_) | Enum(_) | Uuid(_) | Bytes(_))
+    match value {
+        Value::TinyInt(_) | Value::SmallInt(_) | Value::Int(_) | Value::BigInt(_) => true,
+        Value::TinyUnsigned(_) | Value::SmallUnsigned(_) => true,
+        Value::Unsigned(_) | Value::BigUnsigned(_) => true,
+        Value::String(_) | Value::Enum(_) | Value::Uuid(_) | Value::Bytes(_) => true,
+        _ => false,
+    }
 }

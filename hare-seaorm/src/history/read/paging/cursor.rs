@@ -60,10 +60,7 @@ pub(super) struct MergePosition {
 /// Returns a hash that identifies the subject of a read, and is the same in every process.
 pub(super) fn fingerprint(name: &str, value: &str) -> u64 {
     let digest = Sha256::digest(format!("{name}\0{value}"));
-    digest
-        .iter()
-        .take(8)
-        .fold(0, |hash, byte| (hash << 8) | u64::from(*byte))
+    u64::from_be_bytes(std::array::from_fn(|index| digest[index]))
 }
 
 /// Returns the error for a cursor that another read has returned.

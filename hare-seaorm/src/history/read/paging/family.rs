@@ -9,7 +9,6 @@ use sea_orm::ConnectionTrait;
 use super::cursor::fingerprint;
 use super::merge::{ChangePage, Merge};
 use super::options::PageOptions;
-use crate::capture::AnyEntity;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::history::change::Change;
@@ -109,7 +108,8 @@ pub async fn of_family_paged(
 async fn load(conn: Conn<'_>, family: &Family, options: &PageOptions) -> Result<ChangePage, Error> {
     let parent = Parent::new(family.parent, &family.key)?;
     let mut merge = Merge::new(conn, query(family, &parent), options)?;
-    let entities = entities(family);
+    let entities = family.references.iter().map(|child| child.entity);
+    let entities = Vec::from_iter(entities.chain([family.parent]).unique_by(|it| it.id));
     for entity in &entities {
         check_stored(entity)?;
         check_readable(conn, history_table(entity))?;
@@ -122,15 +122,10 @@ async fn load(conn: Conn<'_>, family: &Family, options: &PageOptions) -> Result<
     // Children whose field has the same name, such as lines and payments, share their searches.
     let mut searched = HashSet::new();
     for reference in &family.references {
-        let (child, table) = (
-            Child::new(family, reference)?,
-            history_table(reference.entity),
-        );
-        for (field, filters) in child
-            .filters(conn, is_first_page)
-            .await
-            .map_err(read_error)?
-        {
+        let child = Child::new(family, reference)?;
+        let table = history_table(reference.entity);
+        let searches = child.filters(conn, is_first_page).await;
+        for (field, filters) in searches.map_err(read_error)? {
             if searched.insert((table, field)) {
                 for filter in filters {
                     merge.add(table, filter, None);
@@ -162,14 +157,6 @@ async fn load(conn: Conn<'_>, family: &Family, options: &PageOptions) -> Result<
         }
     }
     Ok(page)
-}
-
-fn entities(family: &Family) -> Vec<&'static AnyEntity> {
-    let children = family.references.iter().map(|child| child.entity);
-    children
-        .chain([family.parent])
-        .unique_by(|it| it.id)
-        .collect()
 }
 
 /// Returns the fingerprint that ties a cursor to its family.

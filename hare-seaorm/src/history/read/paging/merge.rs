@@ -73,10 +73,8 @@ impl<'c> Merge<'c> {
         filter: EventFilter,
         copies: Option<TableNames>,
     ) {
-        let after = self.position.map_or(Some(0), |position| {
-            position.after.get(&table.to_string()).copied()
-        });
-        let Some(after) = after else {
+        let after = |position: &MergePosition| position.after.get(&table.to_string()).copied();
+        let Some(after) = self.position.map_or(Some(0), after) else {
             return;
         };
         let search = EventSearch {

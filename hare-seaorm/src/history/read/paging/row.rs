@@ -21,8 +21,9 @@ use crate::history::read::key_path::KeyPath;
 use crate::history::read::load::{
     check_earlier_events, keep_time_monotonic, load_current_row, may_lack_last_change, with_horizon,
 };
-use crate::history::read::timeline::{History, RowState};
+use crate::history::read::timeline::{History, RowState, split_at};
 use crate::history::source::{check_readable, check_source, history_table};
+use crate::store::history::Direction;
 use crate::store::history::horizon::Horizon;
 
 /// Loads one page of a row's history. This is the bounded form of [`of`](crate::history::of).
@@ -133,10 +134,7 @@ impl<E: CapturedEntity> HistoryPage<E> {
                  returns true",
             ));
         }
-        let index = self
-            .changes
-            .partition_point(|change| change.occurred_at <= time);
-        let (earlier, later) = self.changes.split_at(index);
+        let (earlier, later) = split_at(&self.changes, time);
         let mut neighbours = self.rest.clone();
         if let Some(next) = later.first() {
             neighbours.changes = vec![next.clone()];
@@ -185,8 +183,8 @@ async fn load<E: CapturedEntity>(
     } else {
         let last_change_at = changes.last().map(|last| last.occurred_at);
         Some(Cursor(Position::Row(RowPosition {
-            query: query_of(entity, window.unread.key())?,
-            after: window.unread.after(),
+            query: query_of(entity, &window.unread.key)?,
+            after: window.unread.after,
             key_changes: window.unread.key_change_sequences(),
             latest: last_change_at.and_then(|time| time.timestamp_nanos_opt()),
             known_since: known_since.and_then(|time| time.timestamp_nanos_opt()),
@@ -234,8 +232,8 @@ async fn read_window(
     if following.is_none() {
         let page_len = page.changes.len();
         let has_events = page_len > 0 || position.is_some();
-        let row = load_current_row(conn, entity, path.key(), has_events).await?;
-        current = row.state_under(entity, path.key())?;
+        let row = load_current_row(conn, entity, &path.key, has_events).await?;
+        current = row.state_under(entity, &path.key)?;
         if may_lack_last_change(entity, &page.changes, &current) {
             following = fill(conn, &mut page, &mut path, options).await?;
             if following.is_some() || page.changes.len() > page_len {
@@ -254,7 +252,7 @@ async fn read_window(
         keep_time_monotonic(change, &mut latest);
     }
     if position.is_none() {
-        check_earlier_events(conn, entity, path.key(), changes.first(), &current).await?;
+        check_earlier_events(conn, entity, &path.key, changes.first(), &current).await?;
     }
     Ok(Window {
         changes,
@@ -272,15 +270,20 @@ async fn fill(
     path: &mut KeyPath,
     options: &PageOptions,
 ) -> Result<Option<Change>, Error> {
-    let mut reader = path.read(conn, options.changes_to_read())?;
-    while let Some(change) = reader.next_change().await? {
-        if !page.has_room_for(&change) {
-            return Ok(Some(change));
+    let (mut unread, expected) = (path.clone(), options.changes_to_read());
+    loop {
+        let mut scan = unread.scan_oldest_key(conn, Direction::OldestFirst, expected)?;
+        while let Some(change) = scan.next_change().await? {
+            if !page.has_room_for(&change) {
+                return Ok(Some(change));
+            }
+            path.advance_to(change.location.sequence);
+            page.push(change);
         }
-        path.advance_to(change.location.sequence);
-        page.push(change);
+        if !unread.leave_oldest_key() {
+            return Ok(None);
+        }
     }
-    Ok(None)
 }
 
 /// Returns the path of the row's whole history.
