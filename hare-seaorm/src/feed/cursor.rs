@@ -81,7 +81,7 @@ impl Cursor {
         // The database must not allocate a sequence that the cursor has already passed.
         ConfigError::check(store.inspect_sequence().await?.problems)?;
         let gaps = Gaps::start(store, grace).await?;
-        let head = gaps.unread().head();
+        let head = gaps.unread.head();
         let mut seen = Seen::new(head);
         // `find_survivor` would take this event for a new one.
         if let Some(event) = store.last_through(head).await? {
@@ -114,7 +114,7 @@ impl Cursor {
         pager: &mut Pager,
         is_wanted: IsWanted<'_>,
     ) -> Result<(Self, Page), Error> {
-        let limit = pager.limit();
+        let limit = pager.limit;
         let mut next = self.clone();
         let mut missed = None;
         loop {
@@ -122,12 +122,12 @@ impl Cursor {
             if review.has_missed {
                 missed = Some(MissedReason::LateCommit);
             }
-            let head = next.gaps.unread().head();
+            let head = next.gaps.unread.head();
             let at_head = Sequences::range(head.max(1), head);
-            let wanted = next.gaps.unread().union(&at_head);
+            let wanted = next.gaps.unread.union(&at_head);
             let scan = Scan {
                 omit_payload_of: head,
-                ..Scan::new(wanted.ranges(), pager.columns(), limit + 1)
+                ..Scan::new(wanted.ranges(), pager.columns, limit + 1)
             };
             let mut rows = store.scan(&scan, Visibility::Committed).await?;
 
@@ -151,7 +151,7 @@ impl Cursor {
                 }
                 // A cancellation can explain the loss of scheduled events.
                 if is_head_lost
-                    && next.seen.anchor().sequence > survivor.sequence
+                    && next.seen.anchor.sequence > survivor.sequence
                     && let Some(id) = survivor.presumed_id
                     && next.presumed_survivor.replace(id) != Some(id)
                     && !next.is_behind_horizon(store).await?
@@ -159,7 +159,7 @@ impl Cursor {
                     missed = Some(MissedReason::SequencesReused);
                 }
                 if is_head_lost && would_advance {
-                    let lost = Sequences::above(survivor.sequence).without(next.gaps.unread());
+                    let lost = Sequences::above(survivor.sequence).without(&next.gaps.unread);
                     next.reopened = next.reopened.union(&lost);
                     next.rewind(survivor.sequence);
                     continue;
@@ -173,7 +173,7 @@ impl Cursor {
             let read_through = last.unwrap_or(i64::MAX);
             let found = Sequences::of_rows(&rows);
             next.gaps.advance(&review, &found, read_through);
-            let expected = self.gaps.unread().through(next.gaps.unread().head());
+            let expected = self.gaps.unread.through(next.gaps.unread.head());
             let missing = expected.without(&found).without(&self.reopened);
             for row in &rows {
                 next.seen.insert(row.key);
@@ -182,9 +182,9 @@ impl Cursor {
                     missed = Some(MissedReason::SequencesReused);
                 }
             }
-            let closed = next.reopened.without(next.gaps.unread());
+            let closed = next.reopened.without(&next.gaps.unread);
             next.reopened = next.reopened.without(&closed);
-            let given_up = missing.without(next.gaps.unread());
+            let given_up = missing.without(&next.gaps.unread);
             let page = Page {
                 rows,
                 is_full: last.is_some(),
@@ -199,35 +199,34 @@ impl Cursor {
 
     /// Returns true if a later read would return an event with this sequence.
     pub(crate) fn is_unread(&self, sequence: i64) -> bool {
-        self.gaps.unread().contains(sequence)
+        self.gaps.unread.contains(sequence)
     }
 
     pub(super) fn unread(&self) -> &Sequences {
-        self.gaps.unread()
+        &self.gaps.unread
     }
 
     pub(super) fn progress(&self) -> Progress {
-        let unread = self.gaps.unread().clone();
+        let unread = self.gaps.unread.clone();
         let previous = self.seen.last_through(unread.first().unwrap_or(0));
+        let before_unread = previous.and_then(time_before_later_events);
         Progress {
             unread,
             is_complete: self.gaps.is_complete(),
-            horizon: self
-                .horizon
-                .max(previous.and_then(time_before_later_events)),
+            horizon: self.horizon.max(before_unread),
             passed_until: Some(self.newest_created_at().unwrap_or_default()),
-            committed: self.gaps.unread().head(),
+            committed: self.gaps.unread.head(),
         }
     }
 
     /// Returns the latest `created_at` among the events that were read.
     pub(crate) fn newest_created_at(&self) -> Option<DateTimeUtc> {
-        self.seen.newest_created_at()
+        self.seen.newest_created_at
     }
 
     pub(super) fn position(&self) -> Position {
         Position {
-            anchor: self.seen.anchor(),
+            anchor: self.seen.anchor,
             progress: self.progress(),
         }
     }
@@ -235,10 +234,7 @@ impl Cursor {
     /// Returns true if retention can explain why the newest seen event is gone.
     async fn is_behind_horizon(&self, store: &Store) -> Result<bool, Error> {
         let horizon = store.horizon_of_topics(&TopicFilter::default()).await?;
-        Ok(match horizon {
-            Horizon::At(time) => Some(time) >= self.newest_created_at(),
-            Horizon::None => false,
-        })
+        Ok(matches!(horizon, Horizon::At(time) if Some(time) >= self.newest_created_at()))
     }
 
     fn rewind(&mut self, head: i64) {
@@ -251,7 +247,7 @@ impl Cursor {
     /// Scans backwards from the head until it reaches a seen event. An unseen event on the way is a
     /// sign of reuse, unless it is a late commit.
     async fn find_survivor(&self, store: &Store) -> Result<Survivor, Error> {
-        let mut from = self.gaps.unread().head();
+        let mut from = self.gaps.unread.head();
         // The first query reads only one event, because that event has usually been seen.
         let mut limit = 1;
         let mut is_reused = false;

@@ -213,12 +213,9 @@ impl DeletionWatch {
         let newest_read = cursor.newest_created_at();
         self.passed_until = self.passed_until.max(newest_read.unwrap_or_default());
         let before_gap = self.first_closed.and_then(|gap| self.passed_before(gap));
-        let recent = store
-            .horizons_since(
-                now - self.caught_up_at + RECENT,
-                before_gap.or(Some(self.passed_until)),
-            )
-            .await?;
+        let age = now - self.caught_up_at + RECENT;
+        let since = before_gap.unwrap_or(self.passed_until);
+        let recent = store.horizons_since(age, Some(since)).await?;
         self.first_closed = None;
         self.checked_at = Some(now);
         if !page.is_full {
@@ -269,21 +266,17 @@ impl DeletionWatch {
         }
         let known = std::mem::take(&mut self.known);
         let may_have_skipped = std::mem::take(&mut self.may_have_skipped);
-        for TopicHorizon {
-            topic,
-            deleted_until,
-            is_ahead,
-            is_recent,
-        } in recent
-        {
+        for horizon in recent {
+            let (topic, deleted_until) = (horizon.topic, horizon.deleted_until);
             let is_after = |time: DateTimeUtc| deleted_until - time > ROUNDING;
-            if is_ahead {
+            if horizon.is_ahead {
                 self.ahead.insert(topic.clone());
             } else {
                 self.passed_until = self.passed_until.max(deleted_until);
             }
-            let covers_gap = !is_ahead && before_gap.is_some_and(is_after);
-            let is_unread = newest_read.is_none_or(is_after) || (is_recent && may_have_skipped);
+            let covers_gap = !horizon.is_ahead && before_gap.is_some_and(is_after);
+            let is_unread =
+                newest_read.is_none_or(is_after) || (horizon.is_recent && may_have_skipped);
             let entry = (topic.clone(), deleted_until);
             if covers_gap || (is_unread && !known.contains(&entry)) {
                 lost.insert(topic);

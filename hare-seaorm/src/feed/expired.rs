@@ -67,13 +67,8 @@ impl ExpiredGaps {
         let mut kept = Sequences::default();
         if self.extended_at.elapsed() < MAX_AGE {
             let empty = self.gaps.without(&found);
-            kept = empty
-                .ranges()
-                .iter()
-                .rev()
-                .take(MAX_GAPS)
-                .copied()
-                .collect();
+            let newest = empty.ranges().iter().rev().take(MAX_GAPS);
+            kept = newest.copied().collect();
         }
         let batches = kept.ranges().len().div_ceil(BATCH_SIZE);
         self.due_at = Instant::now() + INTERVAL_PER_BATCH * batches as u32;

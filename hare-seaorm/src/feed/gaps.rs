@@ -72,7 +72,7 @@ pub(super) struct Review {
 pub(super) struct Gaps {
     backend: DbBackend,
     /// The gaps, and all sequences above the head.
-    unread: Sequences,
+    pub(super) unread: Sequences,
     unwatched: Option<Unwatched>,
     /// On PostgreSQL, the ids of all transactions that can commit in `unwatched`, if they are
     /// known.
@@ -147,10 +147,6 @@ impl Gaps {
     /// Returns when the writers began that were still open at the start, if that is known.
     pub(super) fn writers_since(&self) -> Option<DateTimeUtc> {
         self.holders.since
-    }
-
-    pub(super) fn unread(&self) -> &Sequences {
-        &self.unread
     }
 
     /// Returns true if [`unread`](Self::unread) has every sequence that can still be committed.

@@ -59,16 +59,12 @@ impl<M: OutboxEvent> Listener<M> {
         let queue = Arc::new(queue);
         let joined = task.join(&queue).await?;
         let (start, items) = match Position::parse(&last_event_id) {
-            Some(position) => (
-                position.clone(),
-                resume(
-                    store,
-                    task.resume_permits(),
-                    Arc::clone(&queue),
-                    position,
-                    joined.progress.clone(),
-                ),
-            ),
+            Some(position) => {
+                let (permits, queue) = (Arc::clone(&task.resume_permits), Arc::clone(&queue));
+                let end = joined.progress.clone();
+                let items = resume(store, permits, queue, position.clone(), end);
+                (position, items)
+            }
             None if last_event_id.is_empty() => (Position::clone(&joined), stream::empty().boxed()),
             None => {
                 // A client that stores this position but not the notice must get another notice.

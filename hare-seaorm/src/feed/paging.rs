@@ -32,10 +32,12 @@ pub(crate) type IsWanted<'a> = &'a (dyn Fn(&ScannedRow) -> bool + Sync);
 /// Sizes the pages of one reader.
 #[derive(Debug, Clone)]
 pub(crate) struct Pager {
-    columns: Columns,
+    /// The columns of the next scan.
+    pub(super) columns: Columns,
     max_events: usize,
     max_bytes: usize,
-    limit: usize,
+    /// The maximum number of events in the next page.
+    pub(super) limit: usize,
 }
 
 impl Pager {
@@ -62,16 +64,6 @@ impl Pager {
             max_bytes,
             limit: max_events,
         }
-    }
-
-    /// Returns the columns of the next scan.
-    pub(super) fn columns(&self) -> Columns {
-        self.columns
-    }
-
-    /// Returns the maximum number of events in the next page.
-    pub(super) fn limit(&self) -> usize {
-        self.limit
     }
 
     /// Reads the first events among `sequences` that have one of the `topics` and are wanted.

@@ -118,15 +118,12 @@ impl Pull<'_> {
         }
         // Otherwise, the sequences of expired events would later look like a loss.
         let newest = store.newest_committed().await?;
-        let head = progress
+        let committed = newest.map_or(0, |event| event.sequence);
+        let passed = progress
             .unread
-            .head()
-            .min(newest.map_or(0, |event| event.sequence));
+            .through(progress.unread.head().min(committed));
         self.settled.refresh(store, newest).await?;
-        let (closed, _) = self
-            .settled
-            .among(store, &progress.unread.through(head))
-            .await?;
+        let (closed, _) = self.settled.among(store, &passed).await?;
         progress.unread = progress.unread.without(&closed);
         // The load covers every event that has committed by now, also a deleted one.
         progress.horizon = next_horizon(store, progress).await?;

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use derive_where::derive_where;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -27,6 +28,7 @@ pub(super) struct Queue<M: OutboxEvent> {
     changed: Notify,
 }
 
+#[derive_where(Default)]
 struct State<M: OutboxEvent> {
     /// Each item with its [weight](Queue::weight).
     items: VecDeque<(FeedItem<M>, usize)>,
@@ -58,13 +60,7 @@ impl<M: OutboxEvent> Queue<M> {
             filter,
             capacity,
             max_bytes: capacity.saturating_mul(BYTES_PER_EVENT).max(MIN_BYTES),
-            state: Mutex::new(State {
-                items: VecDeque::new(),
-                bytes: 0,
-                start: None,
-                end: None,
-                is_closed: false,
-            }),
+            state: Mutex::default(),
             changed: Notify::new(),
         }
     }

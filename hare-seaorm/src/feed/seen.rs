@@ -18,9 +18,9 @@ pub(super) struct Seen {
     /// All seen events with a sequence above `ids_after`, by sequence.
     ids: BTreeMap<i64, NumberedEvent>,
     ids_after: i64,
-    anchor: Anchor,
+    pub(super) anchor: Anchor,
     /// The latest `created_at` among the seen events.
-    newest_created_at: Option<DateTimeUtc>,
+    pub(super) newest_created_at: Option<DateTimeUtc>,
 }
 
 impl Seen {
@@ -65,14 +65,6 @@ impl Seen {
     /// Returns the seen event with the highest sequence up to `sequence`, if it is a recent one.
     pub(super) fn last_through(&self, sequence: i64) -> Option<&NumberedEvent> {
         Some(self.ids.range(..=sequence).next_back()?.1)
-    }
-
-    pub(super) fn anchor(&self) -> Anchor {
-        self.anchor
-    }
-
-    pub(super) fn newest_created_at(&self) -> Option<DateTimeUtc> {
-        self.newest_created_at
     }
 
     /// Forgets the events above the sequence `head`.

@@ -59,7 +59,8 @@ pub(super) struct Settings {
 pub(super) struct TaskHandle<M: OutboxEvent> {
     joins: mpsc::UnboundedSender<Join<M>>,
     task: AbortHandle,
-    resume_permits: Arc<Semaphore>,
+    /// The semaphore that all resuming listeners share.
+    pub(super) resume_permits: Arc<Semaphore>,
     /// Whether a round has been due for longer than [`Settings::stale_after`].
     pub(super) is_stale: watch::Receiver<bool>,
 }
@@ -74,20 +75,13 @@ impl<M: OutboxEvent> TaskHandle<M> {
     pub(super) fn spawn(runtime: &Handle, settings: Settings) -> Self {
         let (joins, receiver) = mpsc::unbounded_channel();
         let (staleness, is_stale) = watch::channel(false);
-        let task = runtime
-            .spawn(run::<M>(settings, receiver, staleness))
-            .abort_handle();
+        let task = runtime.spawn(run::<M>(settings, receiver, staleness));
         Self {
             joins,
-            task,
+            task: task.abort_handle(),
             resume_permits: Arc::new(Semaphore::new(MAX_RESUME_STATEMENTS)),
             is_stale,
         }
-    }
-
-    /// Returns the semaphore that all resuming listeners share.
-    pub(super) fn resume_permits(&self) -> Arc<Semaphore> {
-        Arc::clone(&self.resume_permits)
     }
 
     /// Returns false if the task has panicked or its runtime has shut down.
@@ -343,10 +337,8 @@ impl<M: OutboxEvent> Queues<M> {
         let rows = page.rows.iter().filter(|row| row.has_payload());
         let candidates = Vec::from_iter(rows.map(decode));
         for queue in self.0.iter().filter_map(Weak::upgrade) {
-            let deleted = losses
-                .iter()
-                .any(|topic| queue.filter.topics.includes(topic))
-                .then_some(MissedReason::Deleted);
+            let has_loss = losses.iter().any(|it| queue.filter.topics.includes(it));
+            let deleted = has_loss.then_some(MissedReason::Deleted);
             if let Some(reason) = page.missed.or(deleted) {
                 queue.push(FeedItem::Missed(reason));
             }

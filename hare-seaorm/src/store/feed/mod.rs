@@ -28,6 +28,8 @@ use crate::event::topics::TopicFilter;
 /// The number of sequences in a block of [`Store::uncommitted_blocks`].
 const BLOCK_SIZE: i64 = 1024;
 
+const DURING_WRITERS: &str = "looking for open transactions";
+
 /// Which rows a statement sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Visibility {
@@ -208,9 +210,8 @@ impl Store {
         let all = self.pending_blocks(last, Visibility::Uncommitted).await?;
         let committed = self.pending_blocks(last, Visibility::Committed).await?;
         let firsts = all.difference(&committed).map(|&(first, _)| first);
-        Ok(firsts
-            .map(|first| (first, first.saturating_add(BLOCK_SIZE - 1)))
-            .collect())
+        let block = |first: i64| (first, first.saturating_add(BLOCK_SIZE - 1));
+        Ok(firsts.map(block).collect())
     }
 
     /// Returns the first sequence and the checksum of each block that has pending events.
@@ -230,9 +231,7 @@ impl Store {
     /// Returns `None` on a standby, which cannot see them. Only for PostgreSQL.
     pub(crate) async fn open_writers(&self) -> Result<Option<Vec<OpenWriter>>, Error> {
         let statement = writers_statement(&self.names);
-        let writers = self
-            .all("looking for open transactions", statement, read_writer)
-            .await?;
+        let writers = self.all(DURING_WRITERS, statement, read_writer).await?;
         Ok(writers.into_iter().collect())
     }
 
@@ -244,8 +243,7 @@ impl Store {
     async fn writers_since(&self) -> Result<Option<DateTimeUtc>, Error> {
         let statement = writers_since_statement(&self.names);
         let read = |row: &QueryResult| row.try_get("", "since");
-        self.one("looking for open transactions", statement, read)
-            .await
+        self.one(DURING_WRITERS, statement, read).await
     }
 
     /// Returns the transaction id of each open writer in `writers`, which are
@@ -256,18 +254,15 @@ impl Store {
         writers: &[&str],
     ) -> Result<Vec<Option<i64>>, Error> {
         let statement = transaction_ids_statement(&self.names, writers);
-        self.all("looking for open transactions", statement, |row| {
-            row.try_get("", "xid")
-        })
-        .await
+        let read = |row: &QueryResult| row.try_get("", "xid");
+        self.all(DURING_WRITERS, statement, read).await
     }
 
     /// Returns whether any of these transactions has committed, or is too old to tell. Only for
     /// PostgreSQL. `ids` must not be empty.
     pub(crate) async fn may_have_committed(&self, ids: &[i64]) -> Result<bool, Error> {
         let statement = committed_statement(&self.names, ids);
-        self.exists("looking for open transactions", statement)
-            .await
+        self.exists(DURING_WRITERS, statement).await
     }
 
     /// Runs `statement`. On MySQL it sets the isolation level for both visibilities, because the
@@ -368,13 +363,8 @@ fn scan_statement(names: &TableNames, scan: &Scan<'_>) -> Statement {
             limit,
         );
     }
-    let between = |range: &(i64, i64)| {
-        sql!(
-            "o.sequence BETWEEN {first} AND {last}",
-            first = range.0,
-            last = range.1
-        )
-    };
+    let between =
+        |&(first, last): &(i64, i64)| sql!("o.sequence BETWEEN {first} AND {last}", first, last);
     statement!(
         names,
         "SELECT {columns} FROM {table} AS o{by_primary}\

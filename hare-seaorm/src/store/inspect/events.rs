@@ -69,10 +69,8 @@ impl Store {
     /// Returns the time by the database's clock.
     pub(crate) async fn current_time(&self) -> Result<DateTimeUtc, Error> {
         let statement = statement!(self.names, "SELECT {now} AS hare_now");
-        self.one("reading the time", statement, |row| {
-            row.try_get("", "hare_now")
-        })
-        .await
+        let read = |row: &QueryResult| row.try_get("", "hare_now");
+        self.one("reading the time", statement, read).await
     }
 
     /// Returns whether the delivered event `sequence` has neither expired nor been deleted.
@@ -108,10 +106,8 @@ impl Store {
         limit: usize,
         max_bytes: usize,
     ) -> Result<Vec<M>, Error> {
-        let sizes = sql!(
-            "o.sequence, {size} AS size",
-            size = self.names.payload_bytes()
-        );
+        let size = self.names.payload_bytes();
+        let sizes = sql!("o.sequence, {size} AS size", size);
         let read_size = |row: &QueryResult| {
             let size = usize::try_from(count(row, "size")?).unwrap_or(usize::MAX);
             Ok((sequence(row)?, size))
@@ -261,12 +257,8 @@ fn waiting_keys_statement(names: &TableNames, filter: &DeliveredFilter) -> State
         Some(key) => sql!("o.ordering_key = {key}", key),
         None => Fragment::text("o.ordering_key IS NOT NULL"),
     };
-    let or_is_older = filter.since.map(|since| {
-        sql!(
-            " OR o.created_at < {since}",
-            since = time_value(names.backend, Some(since))
-        )
-    });
+    let since = filter.since.map(|it| time_value(names.backend, Some(it)));
+    let or_is_older = since.map(|since| sql!(" OR o.created_at < {since}", since));
     statement!(
         names,
         "SELECT DISTINCT o.ordering_key FROM {table} AS o\
