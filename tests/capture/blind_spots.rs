@@ -118,6 +118,10 @@ async fn a_trigger_that_can_change_the_primary_key_is_a_problem(t: Market) {
     ] {
         create_trigger(&t, name, &format!("BEFORE {operation} ON volume"), &body).await;
     }
+    if t.backend == Backend::Postgres {
+        let body = "IF TG_OP = 'INSERT' THEN NEW.id := NEW.id + 100; END IF";
+        create_trigger(&t, "both_ways", "BEFORE INSERT OR UPDATE ON volume", body).await;
+    }
     assert_problem(&t.db, "shop.Volume", &[]).await;
 
     let body = assign("id", "NEW.id + 100");

@@ -16,7 +16,7 @@ use super::writes::write;
 const HOUR: Duration = Duration::from_hours(1);
 
 /// Below the library's limit on the headers of an event.
-const MAX_HEADERS: usize = 900;
+const MAX_HEADERS: usize = 9_000;
 
 /// Builds the message with a number.
 type Kind = fn(i32) -> OutboxMessage;

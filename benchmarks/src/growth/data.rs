@@ -117,8 +117,11 @@ pub async fn create_tables(db: &DatabaseConnection) -> Result {
         let options = if sql.contains("TABLE") { options } else { "" };
         db.execute_unprepared(&format!("{sql}{options}")).await?;
     }
-    // `history` reads the outbox of every entity in this program, and `capture-triggers` has one.
     let manager = SchemaManager::new(db);
+    for table in ["hare_outbox", "hare_history"].map(OutboxTable::new) {
+        table.index_header(&manager, "request").await?;
+    }
+    // `history` reads the outbox of every entity in this program, and `capture-triggers` has one.
     Ok(OutboxTable::new("trigger_outbox").create(&manager).await?)
 }
 
@@ -279,9 +282,14 @@ impl Bench {
     /// Records that the consumer `search` has processed the events `event-1` to `event-{count}`.
     pub async fn seed_inbox(&self, count: usize) -> Result {
         let db = self.db.plain();
+        // SQLite compares times as text, so they need the library's format.
+        let time = match db.get_database_backend() {
+            DbBackend::Sqlite => "2026-01-01 00:00:00.000000+00:00",
+            _ => "2026-01-01 00:00:00",
+        };
         let insert = format!(
             "INSERT INTO hare_inbox (consumer, event_id, processed_at)
-             SELECT 'search', CONCAT('event-', n), '2026-01-01 00:00:00' FROM {}",
+             SELECT 'search', CONCAT('event-', n), '{time}' FROM {}",
             backlog::series_sql(db, count.try_into()?)
         );
         Ok(insert_and_analyze(db, "hare_inbox", &insert).await?)

@@ -142,7 +142,8 @@ pub(super) struct Definition {
     pub(super) table: TableName,
     /// For a trigger on a server, only its body.
     pub(super) sql: String,
-    /// Whether it is a `BEFORE UPDATE` row trigger on a server, which can assign to `NEW`.
+    /// Whether it is a `BEFORE UPDATE` row trigger on a server, which can assign to `NEW`. One that
+    /// also fires on inserts and tests `TG_OP` does not count, because it may assign only in those.
     pub(super) can_edit_update: bool,
 }
 
@@ -166,7 +167,8 @@ pub(super) async fn definitions(
                     CASE WHEN starts_with(f.proname, 'hare_capture_') THEN (\
                         SELECT string_agg(found[1] || ' DEFAULT VALUES', '; ') \
                         FROM regexp_matches(f.prosrc, '(INSERT INTO [^(]+)', 'g') AS found\
-                    ) ELSE f.prosrc END, t.tgtype & 19 = 19 \
+                    ) ELSE f.prosrc END, \
+                    t.tgtype & 19 = 19 AND (t.tgtype & 4 = 0 OR f.prosrc !~* 'tg_op') \
                 FROM pg_catalog.pg_trigger t \
                 JOIN pg_catalog.pg_proc f ON f.oid = t.tgfoid \
                 WHERE NOT t.tgisinternal AND t.tgenabled IN ('O', 'A') AND t.tgparentid = 0 \

@@ -123,8 +123,18 @@ pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<Writ
 }
 
 /// Returns the columns to which a `BEFORE` trigger's body assigns anything but their old value.
+///
+/// It omits a column that the body only seems to fill in, because it tests it for null.
 pub(crate) fn assigned_new_columns(body: &str, backend: DbBackend) -> Vec<String> {
     let tokens = Tokenizer::new(body, backend).collect_vec();
+    let tested_for_null = |index: usize| {
+        let mut cursor = TokenCursor::new(&tokens[index..], backend);
+        let has_default =
+            (cursor.eat("coalesce") || cursor.eat("ifnull")) && cursor.eat_symbol('(');
+        let column = take_column_of("new", &mut cursor)?;
+        (has_default || (cursor.eat("is") && cursor.eat("null"))).then_some(column)
+    };
+    let filled_in = (0..tokens.len()).filter_map(tested_for_null).collect_vec();
     let starts = |token: &Token<'_>| {
         matches!(token, Token::Symbol(';' | ','))
             || token.is_any_keyword(&["begin", "then", "else", "loop", "set", "into"])
@@ -138,7 +148,8 @@ pub(crate) fn assigned_new_columns(body: &str, backend: DbBackend) -> Vec<String
         let is_kept = take_column_of("old", &mut value).as_ref() == Some(&column);
         (assigns && !(is_kept && value.is_at_end())).then_some(column)
     };
-    (tokens.iter().positions(starts).filter_map(assigned)).collect()
+    let columns = tokens.iter().positions(starts).filter_map(assigned);
+    columns.filter(|it| !filled_in.contains(it)).collect()
 }
 
 /// Consumes `row.c`, and returns `c`.
@@ -192,6 +203,13 @@ mod tests {
         assert_eq!(assigned_new_columns(body, Postgres), ["a", "B", "c", "d"]);
         let body = "SET NEW.a = 1, NEW.kept = OLD.kept, NEW.`b` = OLD.a";
         assert_eq!(assigned_new_columns(body, MySql), ["a", "b"]);
+    }
+
+    #[test]
+    fn filling_in_a_null_is_no_assignment_to_the_new_row() {
+        let body = "BEGIN IF NEW.x IS NULL THEN NEW.x := 1; END IF; \
+            NEW.y := COALESCE(NEW.y, 2); NEW.a := COALESCE(NEW.z, 3); END";
+        assert_eq!(assigned_new_columns(body, Postgres), ["a"]);
     }
 
     #[test]

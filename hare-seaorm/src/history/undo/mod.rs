@@ -178,7 +178,8 @@ pub async fn undo<C: ConnectionTrait>(changes: &[Change], db: &C) -> Result<(), 
 ///   read their events, the undo assumes that there are such rows.
 /// - The undo restores a row whose delete can cascade to a table without events for it, such as an
 ///   uncaptured one. The column is the first of that foreign key. MariaDB and MySQL hide a table on
-///   which the role has no privilege, so the undo does not notice that one.
+///   which the role has no privilege, so the undo does not notice that one. If MariaDB hides only a
+///   foreign key's action from the role, the undo assumes a cascade.
 /// - `skip_unchanged` hides the updates of an omitted column. Undoing the insert discards them.
 /// - A referenced key changed only in case. All references get the old spelling.
 /// - On SQLite, a time column has a default, or a type name that is not SeaORM's. The time is

@@ -42,15 +42,13 @@ pub(crate) async fn while_held<E: OutboxEntity, T>(
 ) -> Result<T, Error> {
     let hold = ReplayHold::begin(handle).await?;
     let result = tokio::select! {
-            result = async {
-                hold.wait_until_drained().await?;
-                let value = work.await?;
-                // The holds must have been active without interruption.
-    (hold.renew().await == Some(true)).ok_or_else(hold_lost)?;
-    Ok(value)
-            } => result,
-            error = hold.keep_alive() => Err(error),
-        };
+        result = async {
+            hold.wait_until_drained().await?;
+            let value = work.await?;
+            hold.check().await.map(|()| value)
+        } => result,
+        error = hold.keep_alive() => Err(error),
+    };
     hold.end().await;
     result
 }
@@ -115,12 +113,24 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
         }
     }
 
+    /// Checks that the holds have been active without interruption.
+    ///
+    /// # Errors
+    /// Returns [`Error::Retryable`] if a hold has ended or the database did not confirm it.
+    async fn check(&self) -> Result<(), Error> {
+        match self.renew().await {
+            Some(true) => Ok(()),
+            _ => Err(hold_lost()),
+        }
+    }
+
     /// Extends every hold by [`HOLD_DURATION`], and returns whether all were still active. Returns
     /// `None` if a statement fails or times out.
     async fn renew(&self) -> Option<bool> {
         for id in &self.ids {
-            let extending = self.store.extend_hold(*id, HOLD_DURATION);
-            let renewed = tokio::time::timeout(RENEWAL_INTERVAL, extending).await;
+            let renewed =
+                tokio::time::timeout(RENEWAL_INTERVAL, self.store.extend_hold(*id, HOLD_DURATION))
+                    .await;
             if !self.store.ok_or_log(renewed.ok()?)? {
                 return Some(false);
             }

@@ -184,9 +184,7 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
         let (table, saving) = (O::default().table_ref(), conn.saving_last_id());
         let mut insert = insert_statement(table, conn.backend(), batch, id, saving)?;
         if is_keyed && !is_mysql {
-            // Conflicts on other unique keys still fail.
-            let mut conflict = OnConflict::columns(O::conflict_columns());
-            insert.on_conflict(conflict.do_nothing().to_owned());
+            insert = skipping_conflicts::<O>(insert);
         }
         match execute_returning::<O>(conn, insert, batch).await {
             Ok(rows) => {
@@ -518,6 +516,14 @@ fn due_time(backend: DbBackend, due: Option<DueTime>) -> SimpleExpr {
             Expr::cust_with_values(time.sql, time.values.into_iter().flatten())
         }
     }
+}
+
+/// Adds an `ON CONFLICT DO NOTHING` clause for the idempotency key. Conflicts on other unique keys
+/// still fail.
+fn skipping_conflicts<O: OutboxEntity>(mut insert: InsertStatement) -> InsertStatement {
+    let mut conflict = OnConflict::columns(O::conflict_columns());
+    insert.on_conflict(conflict.do_nothing().to_owned());
+    insert
 }
 
 /// Binds JSON text, with a cast on PostgreSQL, which does not accept text for a `json` column.
