@@ -188,8 +188,8 @@ impl ContextHeaders {
 /// In a handler, the headers of [`inherit_headers`](crate::Subscription::inherit_headers) act as an
 /// outer context. The library also adds [the cause](crate::relay::CAUSE_ID_HEADER) there.
 ///
-/// An event can have 10,000 headers from all these sources together. With more, its write fails
-/// with [`Error::Validation`].
+/// An event can have 10,000 headers from all these sources together. With more, an entity's write
+/// or `enqueue` fails with [`Error::Validation`].
 ///
 /// A task started with `tokio::spawn` does not inherit the context, so call `with_context` again in
 /// that task.

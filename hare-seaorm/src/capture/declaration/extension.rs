@@ -107,7 +107,7 @@ impl<O: OutboxEntity> Extension<O> {
     ///
     /// Returns [`Error::Validation`] if `value` cannot be serialised as JSON, or if `name` is
     /// reserved. The names `model`, `operation`, `pk`, `changed`, `before`, `after`, `occurred_at`,
-    /// `hare_exact` and `hare_erased` are reserved in every payload mode.
+    /// `hare_previous_pk`, `hare_exact` and `hare_erased` are reserved in every payload mode.
     pub fn envelope<T: Serialize + ?Sized>(
         mut self,
         name: impl Into<String>,

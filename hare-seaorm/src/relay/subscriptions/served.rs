@@ -16,6 +16,7 @@ use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
 use crate::event::failure::unknown_names;
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
+use crate::event::topics::coverage;
 use crate::logs::Chain;
 use crate::outbox::{OutboxEntity, OutboxEvent};
 use crate::relay::background::notices::warn_of_topics;
@@ -240,7 +241,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
         let Some(declared) = options.topics.filter().included else {
             return;
         };
-        let is_declared = |pattern| declared.iter().any(|known| known.covers(pattern));
+        let is_declared = coverage(&declared);
         let topics = stored
             .topics
             .iter()

@@ -147,7 +147,7 @@ mod tests {
         let indexed = filters(names, "user", &value, Some("hare_header_0".to_owned())).remove(0);
         let search = EventSearch::all(indexed, Direction::OldestFirst);
         vec![
-            matching_statement(names, &unindexed),
+            matching_statement(names, &[unindexed]),
             event_sizes_statement(names, &search, 16),
         ]
     }

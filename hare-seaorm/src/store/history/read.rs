@@ -110,28 +110,17 @@ pub(crate) async fn events_matching(
     names: &TableNames,
     filters: &[EventFilter],
 ) -> Result<Vec<StoredEvent>, DbErr> {
-    let mut events = Vec::new();
-    for filter in filters {
-        events.extend(
-            all(
-                &conn,
-                matching_statement(names, filter),
-                model::<StoredEvent>,
-            )
-            .await?,
-        );
-    }
+    let statement = matching_statement(names, filters);
+    let mut events = all(&conn, statement, model::<StoredEvent>).await?;
     events.sort_by_key(|event| event.sequence);
     Ok(events)
 }
 
-pub(super) fn matching_statement(names: &TableNames, filter: &EventFilter) -> Statement {
-    statement!(
-        names,
-        "SELECT {columns} FROM {matching}",
-        columns = Fragment::text(STORED_EVENT_COLUMNS),
-        matching = filter.sql(names),
-    )
+/// Builds one query for all `filters`, so that it sees a transaction's events together.
+pub(super) fn matching_statement(names: &TableNames, filters: &[EventFilter]) -> Statement {
+    let columns = Fragment::text(STORED_EVENT_COLUMNS);
+    let query = |it: &EventFilter| sql!("SELECT {columns} FROM {it}", columns, it = it.sql(names));
+    Fragment::joined("\nUNION ALL ", filters.iter().map(query)).into_statement(names.backend)
 }
 
 /// Returns the condition of [`EventFilter::Text`] for the event `o`.

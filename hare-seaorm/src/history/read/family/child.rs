@@ -175,11 +175,14 @@ fn shows_moves(entity: &AnyEntity, column: &Column) -> bool {
 
 /// Returns false for types whose equal values can have different JSON, such as decimals and times.
 fn has_one_spelling(value: &Value) -> bool {
-    match value {
-        Value::TinyInt(_) | Value::SmallInt(_) | Value::Int(_) | Value::BigInt(_) => true,
-        Value::TinyUnsigned(_) | Value::SmallUnsigned(_) => true,
-        Value::Unsigned(_) | Value::BigUnsigned(_) => true,
-        Value::String(_) | Value::Enum(_) | Value::Uuid(_) | Value::Bytes(_) => true,
-        _ => false,
-    }
+    use Value::{
+        BigInt, BigUnsigned, Bytes, Enum, Int, SmallInt, SmallUnsigned, TinyInt, TinyUnsigned,
+        Unsigned, Uuid,
+    };
+    matches!(value, TinyInt(_) | SmallInt(_) | Int(_) | BigInt(_))
+        || matches!(
+            value,
+            TinyUnsigned(_) | SmallUnsigned(_) | Unsigned(_) | BigUnsigned(_)
+        )
+        || matches!(value, Value::String(_) | Enum(_) | Uuid(_) | Bytes(_))
 }
