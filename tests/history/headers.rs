@@ -218,7 +218,8 @@ async fn an_index_disturbs_neither_the_check_nor_delivery_nor_erasure(t: Library
         .unwrap();
     let options = EraseOptions::new().header("request");
     history::erase_with(&changes, options, &t.db).await.unwrap();
-    assert_eq!(changes_of(&t.db, "one").await.len(), 0);
+    let erased = history::with_header("request", "one", &t.db).await;
+    assert_eq!(erased.unwrap().len(), 0);
     assert_eq!(changes_of(&t.db, "two").await.len(), 1);
 }
 

@@ -10,7 +10,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use sea_orm::{ConnectionTrait, Statement};
 
 use super::Result;
-use super::cli::Tool;
+use super::tool::Tool;
 
 /// How often [`Bench::calls`] repeats a call. The first one is a warm-up.
 pub const CALLS: usize = 6;

@@ -18,6 +18,7 @@ mod relay;
 mod report;
 mod subscriptions;
 mod table;
+mod tool;
 mod webhooks;
 mod writes;
 
@@ -45,7 +46,7 @@ const AREAS: [(&str, Area); 11] = [
     ("history", history::add),
     ("inbox", inbox::add),
     ("admin", admin::add),
-    ("hare-outbox", cli::add),
+    (tool::NAME, cli::add),
     ("dashboard", dashboard::add),
     ("webhooks", webhooks::add),
     ("feed", feed::add),
@@ -74,8 +75,8 @@ pub async fn run(url: &str, arguments: &Arguments, selection: Selection<'_>) -> 
     if operations.is_empty() || arguments.rounds == 0 {
         return Err("`--only` or `--rounds` selects nothing: omit them to see the names".into());
     }
-    let is_tool_needed = operations.iter().any(|it| it.name.starts_with(cli::NAME));
-    let tool = cli::Tool::find(arguments.growth.hare_outbox.clone(), url, is_tool_needed)?;
+    let is_tool_needed = operations.iter().any(|it| it.name.starts_with(tool::NAME));
+    let tool = tool::Tool::find(arguments.growth.hare_outbox.clone(), url, is_tool_needed)?;
     let db = Connection::new(pool::connect_with_defaults(url).await?);
     let mut bench = Bench::new(db, events as usize, tool)?;
     data::create_tables(bench.db.plain()).await?;
