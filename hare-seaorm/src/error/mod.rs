@@ -334,6 +334,15 @@ impl Error {
         }
     }
 
+    /// Returns an [`Error::Retryable`] without a source.
+    pub(crate) fn retryable(what: &'static str, reason: impl Into<String>) -> Self {
+        Self::Retryable {
+            what,
+            reason: reason.into(),
+            source: None,
+        }
+    }
+
     /// Returns an [`Error::RolledBack`] wrapped in a [`DbErr`].
     pub(crate) fn rolled_back(source: Option<DbErr>) -> DbErr {
         Self::RolledBack { source }.into_db_err("transaction", "commit")

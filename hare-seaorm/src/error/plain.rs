@@ -74,11 +74,11 @@ impl PlainCall {
 /// Returns what [`Error::find`] reports for a retryable error that was [converted](PlainCall).
 /// Programs retry on that result, although the `DbErr` has no room for it.
 pub(super) fn find_unwrapped(error: &DbErr) -> Option<&'static Error> {
-    static CONFLICT: LazyLock<Error> = LazyLock::new(|| Error::Retryable {
-        what: "a captured write",
-        reason: "it conflicted with another transaction; roll back and retry the transaction"
-            .to_owned(),
-        source: None,
+    static CONFLICT: LazyLock<Error> = LazyLock::new(|| {
+        Error::retryable(
+            "a captured write",
+            "it conflicted with another transaction; roll back and retry the transaction",
+        )
     });
     let wanted = driver_error(error)?;
     let unwrapped = UNWRAPPED.lock();

@@ -100,11 +100,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             Ok(result) => result.unwrap_or_else(SettledPart::from),
             Err(panic) => {
                 self.abandon(token, kind, &sequences).await;
-                SettledPart::from(Error::Retryable {
-                    what: "delivering events",
-                    reason: panic_text(&*panic),
-                    source: None,
-                })
+                SettledPart::from(Error::retryable("delivering events", panic_text(&*panic)))
             }
         };
         self.update_health(&ended);
@@ -257,11 +253,10 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .with_grace(STOP_GRACE, settling)
             .await;
         let part = part.unwrap_or_else(|| {
-            let mut part = SettledPart::from(Error::Retryable {
-                what: "recording outcomes",
-                reason: format!("it timed out after {STOP_GRACE:?} during shutdown"),
-                source: None,
-            });
+            let mut part = SettledPart::from(Error::retryable(
+                "recording outcomes",
+                format!("it timed out after {STOP_GRACE:?} during shutdown"),
+            ));
             part.settled.add(settler.abandon(unrecorded));
             part
         });

@@ -150,11 +150,9 @@ impl<'r, E: OutboxEntity> ReplayHold<'r, E> {
 }
 
 fn hold_lost() -> Error {
-    Error::Retryable {
-        what: "replaying events",
-        reason: "the hold on new events could not be renewed in the database, so relays may have \
-                 delivered new events meanwhile"
-            .to_owned(),
-        source: None,
-    }
+    Error::retryable(
+        "replaying events",
+        "the hold on new events could not be renewed in the database, so relays may have \
+                 delivered new events meanwhile",
+    )
 }

@@ -167,11 +167,10 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                 return Ok(set);
             }
         }
-        Err(Error::Retryable {
-            what: "creating subscriptions",
-            reason: "other sessions keep changing them".to_owned(),
-            source: None,
-        })
+        Err(Error::retryable(
+            "creating subscriptions",
+            "other sessions keep changing them",
+        ))
     }
 
     /// Copies the events of the lost topics that were dispatched after the relay last saw those

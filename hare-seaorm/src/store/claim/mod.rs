@@ -153,14 +153,9 @@ impl Store {
                 loaded.insert(sequence, columns);
             }
             for row in chunk {
-                row.columns = loaded
-                    .remove(&row.sequence)
-                    .ok_or_else(|| Error::Retryable {
-                        what: DURING,
-                        reason: "a claimed event was deleted or taken over by another relay"
-                            .to_owned(),
-                        source: None,
-                    })?;
+                let reason = "a claimed event was deleted or taken over by another relay";
+                let lost = || Error::retryable(DURING, reason);
+                row.columns = loaded.remove(&row.sequence).ok_or_else(lost)?;
             }
         }
         Ok(())

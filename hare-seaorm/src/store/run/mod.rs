@@ -523,11 +523,7 @@ async fn supervise(
                 // they are healthy.
                 close_idle_connections(db, Duration::ZERO).await;
             }
-            Err(Error::Retryable {
-                what: during,
-                reason,
-                source: None,
-            })
+            Err(Error::retryable(during, reason))
         }
     }
 }

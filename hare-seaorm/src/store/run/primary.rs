@@ -126,11 +126,10 @@ impl Store {
             return Ok(rows);
         }
         reconnect_to_primary(&self.db, self.outbox, during).await;
-        Err(Error::Retryable {
-            what: during,
-            reason: format!("the database is read-only, so it may lack events; {REMEDY}"),
-            source: None,
-        })
+        Err(Error::retryable(
+            during,
+            format!("the database is read-only, so it may lack events; {REMEDY}"),
+        ))
     }
 }
 

@@ -175,11 +175,10 @@ impl<'a> Scan<'a> {
             }
             tokio::time::sleep(PAGE_RETRY_DELAY).await;
         }
-        Err(Error::Retryable {
-            what: DURING,
-            reason: "other sessions keep locking or deleting its events".to_owned(),
-            source: None,
-        })
+        Err(Error::retryable(
+            DURING,
+            "other sessions keep locking or deleting its events",
+        ))
     }
 
     fn plan(&self, page: Vec<PastEvent>, deleted_until: Option<DateTimeUtc>) -> Plan {

@@ -144,11 +144,10 @@ impl Store {
             empty_batches = if is_stuck { empty_batches + 1 } else { 0 };
             previous = sequences;
         }
-        Err(Error::Retryable {
-            what: DURING,
-            reason: "other sessions keep changing the rows, or they cannot be deleted".to_owned(),
-            source: None,
-        })
+        Err(Error::retryable(
+            DURING,
+            "other sessions keep changing the rows, or they cannot be deleted",
+        ))
     }
 }
 

@@ -71,11 +71,10 @@ impl Store {
 }
 
 pub(super) fn conflict(what: &'static str) -> Error {
-    Error::Retryable {
+    Error::retryable(
         what,
-        reason: "another session changed the subscriptions at the same time".to_owned(),
-        source: None,
-    }
+        "another session changed the subscriptions at the same time",
+    )
 }
 
 /// Returns the number for a change of `set`. It is the time in microseconds, so that it also

@@ -119,11 +119,10 @@ impl Store {
 
 /// Returns the error for an [`advance_statement`] that has matched no row.
 pub(super) fn position_conflict(during: &'static str) -> Error {
-    Error::Retryable {
-        what: during,
-        reason: "another relay has taken over, or the saved position has changed".to_owned(),
-        source: None,
-    }
+    Error::retryable(
+        during,
+        "another relay has taken over, or the saved position has changed",
+    )
 }
 
 fn lease_statement(names: &TableNames, id: i64, token: Uuid, lease: Duration) -> Statement {

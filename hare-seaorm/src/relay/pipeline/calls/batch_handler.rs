@@ -319,10 +319,11 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         let worker = worker.in_current_span().boxed();
         workers.start(vec![worker], &pipeline.slots.blocking);
         workers.next().await;
-        ended.await.map_err(|_| Error::Retryable {
-            what: "delivering events",
-            reason: "the runtime has cancelled the handler's task".to_owned(),
-            source: None,
+        ended.await.map_err(|_| {
+            Error::retryable(
+                "delivering events",
+                "the runtime has cancelled the handler's task",
+            )
         })
     }
 }
