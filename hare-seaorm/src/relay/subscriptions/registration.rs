@@ -8,8 +8,6 @@
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use futures_util::FutureExt;
-
 use super::declarations::Declarations;
 use crate::error::Error;
 use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
@@ -146,10 +144,7 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                     store.finish_copies(&is_same, self.idle_timeout).await?;
                     is_complete = false;
                 } else if topics.len() > stored.topics.len() {
-                    let change = |copy| store.replace_topics(stored, &topics, copy).boxed();
-                    store
-                        .with_scheduled_events(stored, &topics, self.idle_timeout, change)
-                        .await?;
+                    store.add_topics(stored, &topics, self.idle_timeout).await?;
                     // After a restore, the relay copies the missed events itself.
                     if self.state.confirmed_at.is_none() {
                         warn_of_missed_events(store, stored, &topics[stored.topics.len()..]).await;

@@ -29,7 +29,6 @@ use crate::relay::shared::state::{
 };
 use crate::relay::shared::telemetry;
 use crate::store::Store;
-use crate::store::row_security::Table;
 use crate::store::subscriptions::{DispatchOptions, Dispatched};
 
 /// A short lease must not make the database end the sessions of a relay that is merely slow.
@@ -283,11 +282,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     /// subscription that is locked.
     pub(super) async fn finish_copies(&self, waits: bool) -> Result<(), Error> {
         let store = &self.context.store;
-        let sees_all = store
-            .policies()
-            .await?
-            .require_all_rows(Table::Outbox)
-            .is_ok();
+        let sees_all = store.sees_all_events().await?;
         let is_wanted = |stored: &StoredSubscription| sees_all || self.is_local(stored.id);
         let mut scheduled = self.states.scheduled.lock().await;
         let timeout = idle_timeout(&self.context.options);

@@ -83,6 +83,12 @@ impl Store {
         self.run(DURING, load).await
     }
 
+    /// Returns whether no policy hides an event of the outbox from this store's role.
+    pub(crate) async fn sees_all_events(&self) -> Result<bool, Error> {
+        let policies = self.policies().await?;
+        Ok(policies.require_all_rows(Table::Outbox).is_ok())
+    }
+
     /// Fails with [`Error::Config`] if row-level security hides the rows that an operation needs.
     ///
     /// An operation that draws a conclusion from an absent row calls this after its query, because

@@ -12,7 +12,6 @@ use super::lookup::topic_of_event;
 use super::transaction::{Attempt, Schedule};
 use crate::connection::Conn;
 use crate::error::Error;
-use crate::store::row_security::Table;
 use crate::store::run::{Store, all, sequence, with_label};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{MAX_CHUNK_ROWS, inline_number, statement};
@@ -26,8 +25,7 @@ impl Store {
     /// Removes the keys whose events no longer exist.
     pub(in crate::store) async fn prune_schedule_keys(&self) -> Result<(), Error> {
         // A hidden event would look deleted.
-        let policies = self.policies().await?;
-        if policies.require_all_rows(Table::Outbox).is_err() {
+        if !self.sees_all_events().await? {
             return Ok(());
         }
         let mut after = Some(i64::MIN);

@@ -60,8 +60,7 @@ pub(crate) enum Author {
 impl Store {
     /// Applies an operator's change in a transaction, like [`Registry::apply`].
     pub(crate) async fn apply_change(&self, change: Change) -> Result<bool, Error> {
-        let policies = self.policies().await?;
-        let sees_all_rows = policies.require_all_rows(Table::Outbox).is_ok();
+        let sees_all_rows = self.sees_all_events().await?;
         let (names, author) = (self.names.clone(), Author::Operator { sees_all_rows });
         self.in_transaction(DURING, move |db| {
             Box::pin(async move {

@@ -81,20 +81,6 @@ impl Store {
         }
     }
 
-    /// Stores those of `subscriptions` whose names are not in use, with the ids of [`with_ids`].
-    /// One statement stores them all, so that no event is dispatched to only some of them. The list
-    /// must not be empty. `copies` has their [pending copies](super::scheduled) by id.
-    pub(super) async fn add_subscriptions(
-        &self,
-        subscriptions: &[NewSubscription],
-        first_id: i64,
-        copies: &HashMap<i64, String>,
-    ) -> Result<(), Error> {
-        let statement = insert_statement(&self.names, subscriptions, first_id, copies);
-        self.execute("creating subscriptions", statement).await?;
-        Ok(())
-    }
-
     /// Applies `changes` to the subscriptions `ids` in one transaction, skipping locked ones.
     /// Returns true if none was skipped.
     pub(super) async fn change_unlocked(

@@ -15,7 +15,6 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, Statement};
@@ -23,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use super::discard::InFlight;
 use super::due_later::{DURING, ScheduledEvents, time, topic_and_sequence};
-use super::registry::{new_id, new_revision, with_ids};
+use super::registry::{insert_statement, new_id, new_revision, topics_statement, with_ids};
 use super::retained::{LOCK_DELAY, Page, SavePosition, decode, events_statement};
 use super::retention::{is_dispatched_and_due_after, is_due_after};
 use super::rows::{batch_size, lock_first_events};
@@ -130,8 +129,11 @@ pub(super) fn gained_topics(before: &StoredSubscription, topics: &[String]) -> V
 }
 
 impl Store {
-    /// Like [`add_subscriptions`](Self::add_subscriptions), but also gives them their scheduled
-    /// events. Returns the range of the ids that it has assigned.
+    /// Stores those of `subscriptions` whose names are not in use, and gives them their scheduled
+    /// events. Returns the range of the ids that it has assigned with [`with_ids`].
+    ///
+    /// One statement stores them all, so that no event is dispatched to only some of them. The list
+    /// must not be empty.
     pub(crate) async fn create_subscriptions(
         &self,
         subscriptions: &[NewSubscription],
@@ -145,54 +147,53 @@ impl Store {
                 gains.insert(id, new.topics.clone());
             }
         }
-        let change = |copies| -> BoxFuture<'_, _> {
-            Box::pin(async move {
-                self.add_subscriptions(subscriptions, first_id, &copies)
-                    .await
-            })
+        let insert = |copies: HashMap<i64, String>| {
+            insert_statement(&self.names, subscriptions, first_id, &copies)
         };
-        self.change_and_copy(gains, idle_timeout, change).await?;
+        self.change_and_copy("creating subscriptions", gains, idle_timeout, insert)
+            .await?;
         Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
     }
 
-    /// Runs `change`, and adds the scheduled events of the topics that are new. `change` must give
-    /// `stored` these `topics` and the pending copy in its argument. `stored` must have none yet.
+    /// Gives `stored` these `topics`, and adds the scheduled events of those that are new. The
+    /// topics stay if `stored` has changed since it was read. It must have no pending copy.
     ///
     /// # Cancel safety
     /// If cancelled after the change, a relay finishes the copy.
-    pub(crate) async fn with_scheduled_events<'a>(
+    pub(crate) async fn add_topics(
         &self,
         stored: &StoredSubscription,
         topics: &[String],
         idle_timeout: Duration,
-        change: impl FnOnce(Option<String>) -> BoxFuture<'a, Result<(), Error>>,
     ) -> Result<(), Error> {
         let gained = gained_topics(stored, topics);
         let gains = HashMap::from_iter((!gained.is_empty()).then_some((stored.id, gained)));
-        let change = |copies: HashMap<_, _>| change(copies.into_values().next());
-        self.change_and_copy(gains, idle_timeout, change).await
+        let update = |copies: HashMap<i64, String>| {
+            let copy = copies.into_values().next();
+            topics_statement(&self.names, stored.id, stored.revision, topics, copy, false)
+        };
+        self.change_and_copy("changing a subscription", gains, idle_timeout, update)
+            .await
     }
 
     /// Runs `change` with the pending copies for the topics that each subscription `gains`, by id.
     /// It then runs those copies.
-    async fn change_and_copy<'a>(
+    async fn change_and_copy(
         &self,
+        during: &'static str,
         gains: HashMap<i64, Vec<String>>,
         idle_timeout: Duration,
-        change: impl FnOnce(HashMap<i64, String>) -> BoxFuture<'a, Result<(), Error>>,
+        change: impl FnOnce(HashMap<i64, String>) -> Statement,
     ) -> Result<(), Error> {
         if gains.is_empty() {
-            return change(HashMap::new()).await;
+            return self.execute(during, change(HashMap::new())).await.map(drop);
         }
         self.require_queue(&[]).await?;
         let now = self.current_time().await?;
-        let needs_all_rows = self
-            .policies()
-            .await?
-            .require_all_rows(Table::Outbox)
-            .is_ok();
+        let needs_all_rows = self.sees_all_events().await?;
         let copy_of = |topics| PendingCopy::new(topics, now, needs_all_rows).text();
-        change(gains.iter().map(|(id, it)| (*id, copy_of(it))).collect()).await?;
+        let statement = change(gains.iter().map(|(id, it)| (*id, copy_of(it))).collect());
+        self.execute(during, statement).await?;
         let is_own = |stored: &StoredSubscription| gains.contains_key(&stored.id);
         self.finish_copies(&is_own, idle_timeout).await.map(drop)
     }
