@@ -23,6 +23,7 @@ use crate::relay::limits::turns::QueueClass;
 use crate::relay::observer::Report;
 use crate::relay::options::RelayOptions;
 use crate::store::Store;
+use crate::store::queue::settle::ClaimCount;
 
 /// The delays before a failed statement is retried.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];
@@ -145,24 +146,24 @@ impl<'r, E: OutboxEntity> Queue<'r, E> {
         statement().await
     }
 
-    /// Like [`Store::release`], with retries.
+    /// Like [`Store::release`] with [`ClaimCount::Decrement`], with retries.
     pub(in crate::relay) async fn release(
         &self,
         token: Uuid,
         sequences: &[i64],
     ) -> Result<(), Error> {
-        self.with_retries(|| self.store.release(token, sequences).boxed())
-            .await
+        let release = || self.store.release(token, sequences, ClaimCount::Decrement);
+        self.with_retries(|| release().boxed()).await
     }
 
-    /// Like [`Store::release_keeping_count`], with retries.
+    /// Like [`Store::release`] with [`ClaimCount::Keep`], with retries.
     pub(in crate::relay) async fn release_keeping_count(
         &self,
         token: Uuid,
         sequences: &[i64],
     ) -> Result<(), Error> {
-        self.with_retries(|| self.store.release_keeping_count(token, sequences).boxed())
-            .await
+        let release = || self.store.release(token, sequences, ClaimCount::Keep);
+        self.with_retries(|| release().boxed()).await
     }
 
     /// Passes `reports` to the metrics and the observer.

@@ -58,29 +58,22 @@ impl Claimed {
         found_heads: usize,
         scanned_to: Option<i64>,
     ) -> Result<Self, DbErr> {
-        let claimed_at = rows.first().map(|row| row.try_get("", "hare_claimed_at"));
-        let claimed_at = claimed_at.transpose()?.unwrap_or_default();
-        let ownership = rows
-            .first()
-            .map(Ownership::decode)
-            .transpose()?
-            .unwrap_or_default();
-        let revision = rows
-            .first()
-            .map(|row| row.try_get::<Option<i64>>("", "hare_revision"));
-        let revision = revision.transpose()?.flatten().unwrap_or(0);
-        let rows = rows.into_iter().map(ClaimedRow::new);
-        let mut rows = rows.collect::<Result<Vec<_>, DbErr>>()?;
-        rows.sort_unstable_by_key(|row| row.sequence);
-        Ok(Self {
-            queued_at: queued_at(&rows),
-            rows,
-            claimed_at,
+        let mut claimed = Self {
             found_heads,
             scanned_to,
-            ownership,
-            revision,
-        })
+            ..Self::default()
+        };
+        if let Some(first) = rows.first() {
+            claimed.claimed_at = first.try_get("", "hare_claimed_at")?;
+            claimed.ownership = Ownership::decode(first)?;
+            let revision: Option<i64> = first.try_get("", "hare_revision")?;
+            claimed.revision = revision.unwrap_or(0);
+        }
+        let rows = rows.into_iter().map(ClaimedRow::new);
+        claimed.rows = rows.collect::<Result<_, DbErr>>()?;
+        claimed.rows.sort_unstable_by_key(|row| row.sequence);
+        claimed.queued_at = queued_at(&claimed.rows);
+        Ok(claimed)
     }
 
     /// Returns whether a subscription's row has no event that the role can see.

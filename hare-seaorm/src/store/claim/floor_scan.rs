@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::Error;
 use crate::store::feed::Visibility;
 use crate::store::queue::waiting::DueRange;
-use crate::store::run::{Store, sequence};
+use crate::store::run::{Store, model, sequence};
 use crate::store::sql::floor::{Floor, MAX_STRAGGLERS};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{
@@ -23,7 +23,7 @@ const NEWEST_EVENTS: usize = 32;
 
 /// An event's identity and state. Once it is published, only a deletion, a restore or a switch back
 /// changes them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, FromQueryResult)]
 pub(crate) struct EventState {
     pub(crate) sequence: i64,
     id: Uuid,
@@ -92,14 +92,7 @@ impl Store {
         first: i64,
         last: i64,
     ) -> Result<Vec<EventState>, Error> {
-        let read = |row: &QueryResult| {
-            Ok(EventState {
-                sequence: sequence(row)?,
-                id: row.try_get("", "id")?,
-                is_published: row.try_get("", "is_published")?,
-            })
-        };
-        self.all(DURING, newest_statement(&self.names, first, last), read)
+        self.all(DURING, newest_statement(&self.names, first, last), model)
             .await
     }
 }

@@ -114,18 +114,21 @@ impl Store {
         .await
     }
 
-    /// Releases the leases on undelivered events, and decrements their `claims` column, which
-    /// counts the claims that recorded no outcome. Events that the claim `token` no longer holds
-    /// are skipped.
-    pub(crate) async fn release(&self, token: Uuid, sequences: &[i64]) -> Result<(), Error> {
-        let statement =
-            |chunk: &[i64]| release_statement(&self.names, token, chunk, ClaimCount::Decrement);
+    /// Releases the leases on undelivered events. Events that the claim `token` no longer holds are
+    /// skipped.
+    pub(crate) async fn release(
+        &self,
+        token: Uuid,
+        sequences: &[i64],
+        claims: ClaimCount,
+    ) -> Result<(), Error> {
+        let statement = |chunk: &[i64]| release_statement(&self.names, token, chunk, claims);
         self.in_chunks("releasing leases", sequences, statement)
             .await
     }
 
-    /// Like [`release`](Self::release), but makes each event due after its delay. Returns whether
-    /// the claim still held all of them.
+    /// Releases the events with [`ClaimCount::Decrement`], and makes each due after its delay.
+    /// Returns whether the claim still held all of them.
     pub(crate) async fn defer(&self, token: Uuid, deferrals: &[Deferral]) -> Result<bool, Error> {
         let mut matched = 0;
         for chunk in deferrals.chunks(MAX_CHUNK_ROWS) {
@@ -148,20 +151,6 @@ impl Store {
             matched += self.execute("recording an outage", statement).await?;
         }
         Ok(matched == errors.len() as u64)
-    }
-
-    /// Like [`release`](Self::release), but leaves `claims` unchanged. Use it for possible poison
-    /// events, which may be crashing the relay. Relays recognise such events by their `claims`
-    /// count, and claim them individually.
-    pub(crate) async fn release_keeping_count(
-        &self,
-        token: Uuid,
-        sequences: &[i64],
-    ) -> Result<(), Error> {
-        let statement =
-            |chunk: &[i64]| release_statement(&self.names, token, chunk, ClaimCount::Keep);
-        self.in_chunks("releasing leases", sequences, statement)
-            .await
     }
 
     /// Extends the leases to `lease` from now, and returns the sequences that the claim `token`
@@ -280,11 +269,13 @@ fn last_errors_statement(names: &TableNames, token: Uuid, errors: &[(i64, String
     )
 }
 
-/// The effect of a release on the event's `claims` counter.
+/// The effect of a release on the column `claims`, which counts the claims without an outcome.
 #[derive(Clone, Copy)]
-enum ClaimCount {
+pub(crate) enum ClaimCount {
     /// Undoes the claim's increment, as if the event had not been claimed.
     Decrement,
+    /// For possible poison events, which may be crashing the relay. Relays recognise such events by
+    /// their count, and claim them individually.
     Keep,
 }
 
