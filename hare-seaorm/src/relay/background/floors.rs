@@ -29,7 +29,6 @@ use crate::store::Store;
 use crate::store::claim::floor_scan::EventState;
 use crate::store::feed::lock_holders::LockHolders;
 use crate::store::sql::floor::{Floors, QueueId};
-use crate::wakeup::Signals;
 
 const RAISE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -50,7 +49,7 @@ const SLOW_PROBE: Duration = Duration::from_millis(1);
 const TIME_PER_EVENT: Duration = Duration::from_micros(50);
 
 /// Maintains the floors, and signals the scheduler whenever they may have hidden events.
-pub(in crate::relay) async fn maintain_floors(context: &RunContext, signals: &Signals) -> ! {
+pub(in crate::relay) async fn maintain_floors(context: &RunContext) -> ! {
     let store = &context.store;
     if store.db().get_database_backend() == DbBackend::Sqlite {
         std::future::pending::<!>().await;
@@ -75,7 +74,7 @@ pub(in crate::relay) async fn maintain_floors(context: &RunContext, signals: &Si
         };
         tracker = FloorTracker::new(context);
         if !std::mem::take(&mut *store.floors()).is_empty() {
-            signals.merge(&[]);
+            context.signals.merge(&[]);
         }
         clock.sleep(backoff.min(MAX_PROBE_INTERVAL)).await;
     }

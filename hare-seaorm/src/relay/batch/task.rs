@@ -7,6 +7,18 @@ use futures_util::stream::{FuturesUnordered, Next};
 use futures_util::{FutureExt, StreamExt};
 use tokio::task::JoinHandle;
 
+use crate::delivery::StopSignal;
+
+/// Raises its signal when it is dropped, even if its task panics or is aborted.
+#[derive(Default)]
+pub(in crate::relay) struct StopOnDrop(pub(in crate::relay) StopSignal);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.request();
+    }
+}
+
 /// A set of futures, with a hidden one that never ends.
 ///
 /// A `FuturesUnordered` wakes its task again whenever it has polled all its futures. With a single

@@ -6,6 +6,7 @@ use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
 use crate::delivery::StopSignal;
+use crate::relay::batch::task::StopOnDrop;
 use crate::relay::shared::health::{HealthSource, RelayHealth};
 
 /// A handle to a running relay.
@@ -107,7 +108,7 @@ impl LastRun {
         let stop = StopSignal::default();
         let ended = StopSignal::default();
         let running = run(stop.clone());
-        let end_guard = EndGuard(ended.clone());
+        let end_guard = StopOnDrop(ended.clone());
         let previous_ended = self.ended.replace(ended.clone());
         let task = runtime.spawn(async move {
             let _end_guard = end_guard;
@@ -125,14 +126,5 @@ impl LastRun {
         });
         self.run = Arc::downgrade(&run);
         RelayHandle { run }
-    }
-}
-
-/// Signals the end of a run when dropped, even if the task panics or is aborted.
-struct EndGuard(StopSignal);
-
-impl Drop for EndGuard {
-    fn drop(&mut self) {
-        self.0.request();
     }
 }

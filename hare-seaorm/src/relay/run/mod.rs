@@ -18,12 +18,11 @@ use super::background::sweep;
 use super::listen::listen;
 use super::mode::Mode;
 use super::shared::context::RunContext;
-use super::shared::health::HealthSource;
 use super::shared::telemetry;
 use super::subscriptions;
 use crate::delivery::StopSignal;
 use crate::outbox::OutboxEntity;
-use crate::wakeup::{OutboxWakeup, Signals};
+use crate::wakeup::OutboxWakeup;
 
 /// The delay before a background task that panicked is restarted.
 const RESTART_DELAY: Duration = Duration::from_secs(60);
@@ -31,7 +30,6 @@ const RESTART_DELAY: Duration = Duration::from_secs(60);
 /// A relay that counts as running until this value is dropped.
 pub(super) struct Run<E: OutboxEntity> {
     context: RunContext,
-    health: HealthSource,
     wakeups: Vec<Arc<dyn OutboxWakeup>>,
     mode: Mode<E::Model>,
 }
@@ -45,7 +43,6 @@ impl<E: OutboxEntity> Run<E> {
         telemetry::describe();
         context.state.runs.fetch_add(1, Ordering::Relaxed);
         Self {
-            health: context.health(),
             context,
             wakeups,
             mode,
@@ -55,7 +52,6 @@ impl<E: OutboxEntity> Run<E> {
     /// Delivers events until `stop` is requested. Then settles the batches in flight, stops
     /// listening and closes the delivery, in this order.
     pub(super) async fn until(self, stop: StopSignal) {
-        let signals = &self.context.signals;
         let shutdown_expired = async {
             stop.requested().await;
             tokio::time::sleep(self.context.shutdown_timeout()).await;
@@ -63,10 +59,10 @@ impl<E: OutboxEntity> Run<E> {
         tokio::select! {
             // The listeners start before the first claim, so that one of the two sees each event.
             biased;
-            never = self.listen(signals) => match never {},
+            never = self.listen() => match never {},
             never = self.run_background_tasks() => match never {},
             never = self.signal_drained(&stop) => match never {},
-            () = self.deliver(signals, &stop) => {}
+            () = self.deliver(&stop) => {}
             () = shutdown_expired => tracing::warn!(
                 name: "hare.stop_timed_out",
                 outbox = self.context.store.outbox(),
@@ -80,7 +76,7 @@ impl<E: OutboxEntity> Run<E> {
         }
     }
 
-    async fn deliver(&self, signals: &Signals, stop: &StopSignal) {
+    async fn deliver(&self, stop: &StopSignal) {
         let context = &self.context;
         let notices = notices::log_startup_notices(context);
         tokio::select! {
@@ -89,11 +85,11 @@ impl<E: OutboxEntity> Run<E> {
             // A notice that panics is skipped, like one that fails.
             _ = AssertUnwindSafe(notices).catch_unwind() => {}
         }
-        scheduler::run::<E>(context, &self.mode, signals, stop).await;
+        scheduler::run::<E>(context, &self.mode, stop).await;
     }
 
-    async fn listen(&self, signals: &Signals) -> ! {
-        let store = &self.context.store;
+    async fn listen(&self) -> ! {
+        let RunContext { store, signals, .. } = &self.context;
         let mut listeners = Vec::new();
         for wakeup in &self.wakeups {
             listeners.push(listen(&**wakeup, store.outbox(), store.db(), signals).boxed());
@@ -106,53 +102,45 @@ impl<E: OutboxEntity> Run<E> {
         let mut tasks = vec![
             self.restart_after_panics(|| {
                 sweep::apply_retentions::<E>(context, &self.wakeups).boxed()
-            })
-            .boxed(),
-            self.restart_after_panics(|| sweep::prune_attempts(context).boxed())
-                .boxed(),
+            }),
+            self.restart_after_panics(|| sweep::prune_attempts(context).boxed()),
             self.restart_after_panics(|| match &self.mode {
                 Mode::Direct(consumer) => monitor::measure_lag(context, &consumer.state).boxed(),
                 Mode::Subscriptions(all) => subscriptions::monitor(context, &all.states).boxed(),
-            })
-            .boxed(),
+            }),
         ];
         if !context.options.retentions.deletes_published() {
-            tasks.push(
-                self.restart_after_panics(|| notices::warn_of_growth(context).boxed())
-                    .boxed(),
-            );
+            tasks.push(self.restart_after_panics(|| notices::warn_of_growth(context).boxed()));
         }
         if let Mode::Subscriptions(all) = &self.mode {
             tasks.push(
-                self.restart_after_panics(|| subscriptions::clean_inboxes(context, all).boxed())
-                    .boxed(),
+                self.restart_after_panics(|| subscriptions::clean_inboxes(context, all).boxed()),
             );
         }
         if telemetry::IS_ENABLED {
-            tasks.push(
-                self.restart_after_panics(|| monitor::export_health(context).boxed())
-                    .boxed(),
-            );
-            tasks.push(
-                self.restart_after_panics(|| monitor::export_backlog(context).boxed())
-                    .boxed(),
-            );
+            tasks.push(self.restart_after_panics(|| monitor::export_health(context).boxed()));
+            tasks.push(self.restart_after_panics(|| monitor::export_backlog(context).boxed()));
         }
         select_all(tasks).await.0
     }
 
     /// Runs a background task, and restarts it if it panics. sqlx panics on PostgreSQL's infinite
     /// timestamps, for example.
-    async fn restart_after_panics<'a>(&self, task: impl Fn() -> BoxFuture<'a, !>) -> ! {
-        loop {
-            let Err(_) = AssertUnwindSafe(task()).catch_unwind().await;
-            tracing::error!(
-                name: "hare.poll_panicked",
-                outbox = self.context.store.outbox(),
-                "a background task of the relay panicked; restarting it in {RESTART_DELAY:?}"
-            );
-            tokio::time::sleep(RESTART_DELAY).await;
-        }
+    fn restart_after_panics<'a>(
+        &'a self,
+        task: impl Fn() -> BoxFuture<'a, !> + Send + Sync + 'a,
+    ) -> BoxFuture<'a, !> {
+        Box::pin(async move {
+            loop {
+                let Err(_) = AssertUnwindSafe(task()).catch_unwind().await;
+                tracing::error!(
+                    name: "hare.poll_panicked",
+                    outbox = self.context.store.outbox(),
+                    "a background task of the relay panicked; restarting it in {RESTART_DELAY:?}"
+                );
+                tokio::time::sleep(RESTART_DELAY).await;
+            }
+        })
     }
 
     async fn signal_drained(&self, stop: &StopSignal) -> ! {
@@ -167,7 +155,7 @@ impl<E: OutboxEntity> Drop for Run<E> {
     fn drop(&mut self) {
         self.context.state.runs.fetch_sub(1, Ordering::Relaxed);
         if telemetry::IS_ENABLED {
-            telemetry::record_health(&self.health.snapshot());
+            telemetry::record_health(&self.context.health().snapshot());
         }
     }
 }

@@ -22,13 +22,11 @@ use crate::relay::shared::context::RunContext;
 use crate::relay::shared::demand::Reasons;
 use crate::relay::shared::queue::Queue;
 use crate::relay::subscriptions::Dispatcher;
-use crate::wakeup::Signals;
 
 /// Delivers events until `stop` is requested, and then finishes the batches in flight.
 pub(in crate::relay) async fn run<E: OutboxEntity>(
     context: &RunContext,
     mode: &Mode<E::Model>,
-    signals: &Signals,
     stop: &StopSignal,
 ) {
     let (queues, delivering) = match mode {
@@ -39,13 +37,12 @@ pub(in crate::relay) async fn run<E: OutboxEntity>(
             (Queues::Direct(queue), pipelines.boxed())
         }
         Mode::Subscriptions(all) => {
-            let (dispatcher, tasks) = Dispatcher::new(context, all, signals);
+            let (dispatcher, tasks) = Dispatcher::new(context, all);
             (Queues::Subscriptions(dispatcher), tasks)
         }
     };
     let scheduler = Scheduler {
         context,
-        signals,
         queues,
         reasons: Reasons::default(),
     };
@@ -55,7 +52,7 @@ pub(in crate::relay) async fn run<E: OutboxEntity>(
             biased;
             () = stop.requested() => {}
             never = scheduler.run() => match never {},
-            never = maintain_floors(context, signals).boxed() => match never {},
+            never = maintain_floors(context).boxed() => match never {},
         }
     };
     join(scheduling, delivering).await;
@@ -63,7 +60,6 @@ pub(in crate::relay) async fn run<E: OutboxEntity>(
 
 struct Scheduler<'r, E: OutboxEntity> {
     context: &'r RunContext,
-    signals: &'r Signals,
     queues: Queues<'r, E>,
     /// The reasons that no round has served yet.
     reasons: Reasons,
@@ -114,7 +110,7 @@ impl<E: OutboxEntity> Scheduler<'_, E> {
                 let reasons = std::mem::take(&mut self.reasons);
                 queue.demand.dispatch(&reasons.signals);
                 if reasons.is_poll_due {
-                    poll_outbox(queue, self.signals).await;
+                    poll_outbox(queue).await;
                 }
                 NextClaim::OnDemand
             }
@@ -123,24 +119,24 @@ impl<E: OutboxEntity> Scheduler<'_, E> {
 
     /// Takes the signals that have arrived, and returns whether there were any.
     fn take_signals(&mut self) -> bool {
-        let signals = self.signals.take().now_or_never();
+        let signals = self.context.signals.take().now_or_never();
         signals.map(|signals| self.reasons.add(signals)).is_some()
     }
 
     async fn wait_for_signals(&mut self, until: Instant) {
         tokio::select! {
-            signals = self.signals.take() => self.reasons.add(signals),
+            signals = self.context.signals.take() => self.reasons.add(signals),
             () = self.context.store.clock().wait_until(until) => {}
         }
     }
 }
 
 /// Wakes all pipelines of a direct relay, unless the outbox has nothing for them to do.
-async fn poll_outbox<E: OutboxEntity>(queue: &Queue<'_, E>, signals: &Signals) {
+async fn poll_outbox<E: OutboxEntity>(queue: &Queue<'_, E>) {
     // The query may be waiting for a dead connection, which must not delay new events.
     let forward_signals = async {
         loop {
-            queue.demand.dispatch(&signals.take().await);
+            queue.demand.dispatch(&queue.context.signals.take().await);
         }
     };
     let has_work = tokio::select! {

@@ -14,12 +14,13 @@ use tokio::time::Instant;
 
 use super::served::{Served, Subscriptions, idle_timeout};
 use super::start::start;
-use super::tasks::{StopOnDrop, Tasks};
+use super::tasks::Tasks;
 use crate::backoff::Backoff;
 use crate::error::{Error, panic_message};
 use crate::event::subscription::{StoredSubscription, SubscriptionSet};
 use crate::logs::Chain;
 use crate::outbox::OutboxEntity;
+use crate::relay::batch::task::StopOnDrop;
 use crate::relay::limits::turns::QueueClass;
 use crate::relay::observer::{PollFailed, Report};
 use crate::relay::pipeline::run_pipelines;
@@ -27,7 +28,6 @@ use crate::relay::planner::NextClaim;
 use crate::relay::shared::context::RunContext;
 use crate::relay::shared::demand::Reasons;
 use crate::relay::shared::queue::Queue;
-use crate::wakeup::Signals;
 
 /// The most subscriptions that a relay starts at once, and the most whose events it discards.
 const MAX_STARTS: usize = 4;
@@ -50,7 +50,6 @@ struct Copying {
 /// Runs the pipelines and starts of subscriptions. Dropping it asks them to stop.
 pub(in crate::relay) struct Dispatcher<'r, E: OutboxEntity> {
     served: Served<'r, E>,
-    signals: &'r Signals,
     tasks: Tasks<'r>,
     /// The running queues, by the id of their subscription.
     queues: HashMap<i64, (Arc<Queue<'r, E>>, StopOnDrop)>,
@@ -72,12 +71,10 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
     pub(in crate::relay) fn new(
         context: &'r RunContext,
         subscriptions: &'r Subscriptions<E::Model>,
-        signals: &'r Signals,
     ) -> (Self, BoxFuture<'r, ()>) {
         let (tasks, running) = Tasks::new();
         let dispatcher = Self {
             served: Served::new(context, subscriptions),
-            signals,
             tasks,
             queues: HashMap::new(),
             starts: HashMap::new(),
@@ -201,7 +198,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
 
     /// Finishes the pending copies of `set`. A copy that has failed is repeated after a lease.
     fn finish_copies(&mut self, set: &SubscriptionSet) {
-        let (served, signals) = (self.served, self.signals);
+        let served = self.served;
         let now = served.context.store.clock().monotonic();
         let pending = set.list.iter().filter(|it| it.pending_copy.is_some());
         let revisions = BTreeSet::from_iter(pending.map(|stored| stored.revision));
@@ -234,7 +231,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
             }
             // The next round must be able to start the copies that have appeared meanwhile.
             drop(stop);
-            signals.merge(&[]);
+            served.context.signals.merge(&[]);
             // The relay stays active until the scheduler has seen the signal.
             tokio::task::yield_now().await;
             drop(active);
@@ -259,7 +256,6 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
         self.starts.insert(key, guard);
         let served = self.served;
         let context = served.context;
-        let signals = self.signals;
         let permits = Arc::clone(match is_discard {
             true => &self.discard_permits,
             false => &self.start_permits,
@@ -275,7 +271,7 @@ impl<'r, E: OutboxEntity> Dispatcher<'r, E> {
                 Ok(false) if !served.set().get(stored.id).is_some_and(is_changed) => {}
                 // A round may have left a restarted backfill to this task.
                 Ok(_) => {
-                    signals.merge(&[]);
+                    context.signals.merge(&[]);
                     // The relay stays active until the scheduler has seen the signal.
                     tokio::task::yield_now().await;
                 }

@@ -5,8 +5,6 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::mpsc;
 
-use crate::delivery::StopSignal;
-
 /// Adds futures to a running set.
 pub(super) struct Tasks<'r>(mpsc::UnboundedSender<BoxFuture<'r, ()>>);
 
@@ -31,15 +29,5 @@ impl<'r> Tasks<'r> {
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'r) {
         // The driver outlives the set.
         drop(self.0.send(task.boxed()));
-    }
-}
-
-/// Asks a task to stop when it is dropped.
-#[derive(Default)]
-pub(super) struct StopOnDrop(pub(super) StopSignal);
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        self.0.request();
     }
 }
