@@ -174,7 +174,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let is_caught_up = is_caught_up && is_whole;
 
         let claimed_at = batch.claimed.claimed_at;
-        let mut settler = Settler::new(queue, &leases, token, claimed_at, leased_at, followers);
+        let mut settler = Settler::new(queue, &leases, claimed_at, leased_at, followers);
         let (early_outcomes, mut early_parts) = mpsc::unbounded_channel::<Outcomes<E::Model>>();
         let holds_send_lock = batch
             .isolation
@@ -183,7 +183,6 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         let sender = BatchSender {
             pipeline: self,
             control: self.control(&batch, &leases, &mut lanes, &mut outcomes),
-            claimed_at,
             queued_at: &batch.claimed.queued_at,
             send_lock: (self.shares_relay() && !holds_send_lock)
                 .then_some(&queue.context.state.send_lock),

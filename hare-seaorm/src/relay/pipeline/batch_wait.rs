@@ -79,7 +79,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         batches: &mut InFlightBatches<'_>,
     ) -> Result<NextClaim, Error> {
         let scan = Scan::single_event();
-        let pass = self.planner().parking_pass(&self.limits, &scan, self.now());
+        let size = self.limits.batch_size;
+        let pass = self.planner().parking.due_pass(&scan, size, self.now());
         if pass.is_none() {
             return Ok(NextClaim::OnDemand);
         }

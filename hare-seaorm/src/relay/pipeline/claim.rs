@@ -305,7 +305,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             .memory
             .hold(request.max_payload_bytes * request.scan.limit);
         self.park_if_due(&request.scan, batches).await?;
-        request.scan.is_obstructed = self.planner().is_obstructed();
+        request.scan.is_obstructed = self.planner().parking.is_obstructed();
         loop {
             let claim = batches
                 .drive_during(self.execute_with_retries(request))
@@ -348,7 +348,9 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
             telemetry::record_claim(store.outbox(), events, claim.duration);
             if claim.request.scan.window.is_none() {
-                self.planner().record_scan_end(claim.claimed.scanned_to);
+                self.planner()
+                    .parking
+                    .record_claim(claim.claimed.scanned_to);
             }
             return Ok(claim);
         }

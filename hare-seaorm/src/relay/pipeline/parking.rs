@@ -26,11 +26,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
     ) -> Result<(), Error> {
         let store = &self.queue.store;
         let mut scan_started_at = self.now();
-        let limits = Limits {
-            batch_size: self.batch_size(),
-            ..self.limits
-        };
-        let pass = self.planner().parking_pass(&limits, scan, scan_started_at);
+        let size = self.batch_size();
+        let pass = self.planner().parking.due_pass(scan, size, scan_started_at);
         let Some(pass) = pass else {
             return Ok(());
         };
@@ -54,7 +51,7 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
         }
         let unpark_after = batches.drive_during(self.unpark(&pass)).await?;
         let ended_at = self.now();
-        self.planner().record_parking_pass(PassResult {
+        self.planner().parking.record_pass(PassResult {
             is_obstructed,
             unpark_after,
             scan_time: ended_at.saturating_duration_since(scan_started_at),

@@ -28,8 +28,16 @@ pub(in crate::relay) async fn poll<E: OutboxEntity>(
     let mut indexes: Vec<usize> = (first..pipelines.len()).chain(0..first).collect();
     let mut settled = Settled::default();
     while !indexes.is_empty() && settled.outcome.claimed < limit && settled.error.is_none() {
-        let remaining = limit - settled.outcome.claimed;
-        settled.add(poll_pipelines(queue, &pipelines, &indexes, remaining).await);
+        // The pipelines claim in the order of `indexes`, and deliver concurrently. The lock is
+        // fair, so they get it in the order in which they are first polled.
+        let remaining = Mutex::new(limit - settled.outcome.claimed);
+        let mut polls = Vec::new();
+        for index in indexes {
+            polls.push(poll_pipeline(&pipelines[index], &remaining).boxed());
+        }
+        for polled in join_all(polls).await {
+            settled.add(polled);
+        }
         indexes = (0..pipelines.len())
             .filter(|&index| queue.demand.take(index))
             .collect();
@@ -38,48 +46,27 @@ pub(in crate::relay) async fn poll<E: OutboxEntity>(
     settled.error.map_or(Ok(settled.outcome), Err)
 }
 
-/// Polls the pipelines at `indexes`. They claim in this order, and deliver concurrently.
-async fn poll_pipelines<E: OutboxEntity>(
-    queue: &Queue<'_, E>,
-    pipelines: &[Pipeline<'_, E>],
-    indexes: &[usize],
-    limit: usize,
-) -> Settled {
-    // The lock is fair, so the pipelines get it in the order in which they are first polled.
-    let remaining = Mutex::new(limit);
-    let mut polls = Vec::new();
-    for &index in indexes {
-        polls.push(poll_pipeline(queue, pipelines, index, &remaining).boxed());
-    }
-    let mut total = Settled::default();
-    for settled in join_all(polls).await {
-        total.add(settled);
-    }
-    total
-}
-
 /// Polls one pipeline, and subtracts its events from `remaining`. After an error, nothing remains.
 async fn poll_pipeline<E: OutboxEntity>(
-    queue: &Queue<'_, E>,
-    pipelines: &[Pipeline<'_, E>],
-    index: usize,
+    pipeline: &Pipeline<'_, E>,
     remaining: &Mutex<usize>,
 ) -> Settled {
     let mut batches = InFlightBatches::default();
     let mut remaining = remaining.lock().await;
     if *remaining > 0 {
-        let claimed = pipelines[index].claim_once(&mut batches, *remaining).await;
+        let claimed = pipeline.claim_once(&mut batches, *remaining).await;
         *remaining = batches
             .settled
             .keep_error(claimed)
             .map_or(0, |events| *remaining - events);
         if *remaining == 0 {
-            let next = (index + 1) % pipelines.len();
-            queue.state.first_to_poll.store(next, Ordering::Relaxed);
+            let state = &pipeline.queue.state;
+            let next = (pipeline.index + 1) % state.pipelines.len();
+            state.first_to_poll.store(next, Ordering::Relaxed);
         }
     }
     drop(remaining);
-    finish(&pipelines[index], batches).await
+    finish(pipeline, batches).await
 }
 
 /// Waits for the batches, and claims the rest of each lane that ends early. It counts only once.

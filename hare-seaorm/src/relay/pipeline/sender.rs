@@ -78,8 +78,6 @@ pub(super) async fn release_when_unlocked<M: OutboxEvent>(
 pub(super) struct BatchSender<'a, E: OutboxEntity> {
     pub(super) pipeline: &'a Pipeline<'a, E>,
     pub(super) control: Arc<BatchControl>,
-    /// By the database's clock.
-    pub(super) claimed_at: DateTimeUtc,
     /// When the subscription got each event, by sequence.
     pub(super) queued_at: &'a HashMap<i64, DateTimeUtc>,
     /// The lock to hold for reading during a send. `None` if the relay has no other pipeline, or if
@@ -249,7 +247,9 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
     fn is_overdue(&self, time: DateTimeUtc) -> bool {
-        let waited = (self.claimed_at - time).to_std().unwrap_or_default();
+        let waited = (self.control.claimed_at - time)
+            .to_std()
+            .unwrap_or_default();
         let max_unavailable = self.pipeline.queue.options.max_unavailable;
         max_unavailable.is_some_and(|limit| waited > limit)
     }
@@ -271,7 +271,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
             let kept = event.last_error().and_then(split_since);
             // A receiver's response can end like the suffix.
             kept.map(|(_, time)| time)
-                .filter(|&time| time <= self.claimed_at)
+                .filter(|&time| time <= self.control.claimed_at)
         } else {
             event.next_attempt_at()
         };
@@ -283,7 +283,7 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         if is_deferral(event.last_error()) {
             self.due_since(event)
         } else {
-            self.claimed_at
+            self.control.claimed_at
         }
     }
 }

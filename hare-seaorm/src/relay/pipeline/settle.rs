@@ -18,7 +18,6 @@ use futures_util::{FutureExt, TryFutureExt};
 use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use super::disabling::report_attempts;
 use crate::error::Error;
@@ -76,7 +75,6 @@ impl Settled {
 pub(in crate::relay) struct Settler<'a, E: OutboxEntity> {
     queue: &'a Queue<'a, E>,
     leases: &'a Leases,
-    token: Uuid,
     /// The time of the claim by the database's clock.
     claimed_at: DateTimeUtc,
     /// The time of the claim by the relay's monotonic clock.
@@ -94,7 +92,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     pub(in crate::relay) fn new(
         queue: &'a Queue<'a, E>,
         leases: &'a Leases,
-        token: Uuid,
         claimed_at: DateTimeUtc,
         leased_at: Instant,
         followers: Vec<i64>,
@@ -102,7 +99,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         Self {
             queue,
             leases,
-            token,
             claimed_at,
             leased_at,
             settled: Settled::default(),
@@ -234,7 +230,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             .iter()
             .filter(|event| event.ordering_key().is_some_and(|key| keys.contains(key)));
         let sequences: Vec<i64> = repeated.map(OutboxEvent::sequence).sorted().collect();
-        let released = self.queue.release(self.token, &sequences).await;
+        let released = self.queue.release(self.leases.token(), &sequences).await;
         self.settled.keep_error(released);
     }
 
@@ -245,7 +241,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     async fn record_deliveries(&self, events: &[E::Model]) -> Result<Conflicts, Error> {
         let store = &self.queue.store;
         let claimant = Claimant {
-            token: self.token,
+            token: self.leases.token(),
             lease: self.queue.options.lease,
             // A claim of several statements reads the time after it has written the leases.
             exclusive_until: self.claimed_at + self.queue.options.lease / 2,
@@ -340,7 +336,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     /// Returns the sequences of the failures that were recorded. Dead letters with failure events
     /// get their own transactions, so that an outbox that rejects those delays no other failure.
     async fn record_failures(&mut self, failures: &[FailedAttempt]) -> HashSet<i64> {
-        let (queue, token) = (self.queue, self.token);
+        let (queue, token) = (self.queue, self.leases.token());
         let store = &queue.store;
         let has_dead_letters = failures.iter().any(|it| it.record.retry_after.is_none());
         let watched = has_dead_letters.then(|| queue.watched()).flatten();
@@ -386,7 +382,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     async fn settle_deferred(&mut self, mut deferrals: Vec<Deferral>) {
         deferrals.sort_unstable_by_key(|deferral| deferral.sequence);
         let store = &self.queue.store;
-        let token = self.token;
+        let token = self.leases.token();
         let recorded = self
             .queue
             .with_retries(|| store.defer(token, &deferrals).boxed())
@@ -402,7 +398,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     async fn record_errors(&mut self, mut errors: Vec<(i64, String)>) {
         errors.sort_unstable();
         let store = &self.queue.store;
-        let token = self.token;
+        let token = self.leases.token();
         let recorded = self
             .queue
             .with_retries(|| store.set_last_errors(token, &errors).boxed())
@@ -415,7 +411,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
     async fn settle_released(&mut self, mut sequences: Vec<i64>) {
         sequences.sort_unstable();
-        let recorded = self.queue.release(self.token, &sequences).await;
+        let recorded = self.queue.release(self.leases.token(), &sequences).await;
         self.count_released(recorded, sequences);
     }
 

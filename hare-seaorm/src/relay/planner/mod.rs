@@ -36,7 +36,7 @@ pub(super) struct ClaimPlanner {
     event_bytes: usize,
     window: Window,
     cursor: Cursor,
-    parking: ParkingSchedule,
+    pub(super) parking: ParkingSchedule,
 }
 
 impl ClaimPlanner {
@@ -94,29 +94,5 @@ impl ClaimPlanner {
     /// Records that events from this sequence on may have become claimable.
     pub(super) fn rewind(&mut self, sequence: i64) {
         self.cursor.rewind(sequence);
-    }
-
-    /// Returns the parking pass to run before the claim `scan`, if one is due.
-    pub(super) fn parking_pass(
-        &self,
-        limits: &Limits,
-        scan: &Scan,
-        now: Instant,
-    ) -> Option<ParkingPass> {
-        self.parking.due_pass(scan, limits.batch_size, now)
-    }
-
-    pub(super) fn record_parking_pass(&mut self, result: PassResult) {
-        self.parking.record_pass(result);
-    }
-
-    /// Records how far a claim without a window has searched. `None` is the end of the queue.
-    pub(super) fn record_scan_end(&mut self, scanned_to: Option<i64>) {
-        self.parking.record_claim(scanned_to);
-    }
-
-    /// Returns whether the queue starts with many blocked events that are not parked yet.
-    pub(super) fn is_obstructed(&self) -> bool {
-        self.parking.is_obstructed()
     }
 }

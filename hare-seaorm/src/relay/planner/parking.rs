@@ -48,7 +48,7 @@ pub(in crate::relay) struct PassResult {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct ParkingSchedule {
+pub(in crate::relay) struct ParkingSchedule {
     next_pass_at: Option<Instant>,
     last_pass_at: Option<Instant>,
     unpark_after: i64,
@@ -59,7 +59,7 @@ pub(super) struct ParkingSchedule {
 
 impl ParkingSchedule {
     /// Returns the pass to run before the claim `scan`, if one is due.
-    pub(super) fn due_pass(
+    pub(in crate::relay) fn due_pass(
         &self,
         scan: &Scan,
         batch_size: usize,
@@ -87,7 +87,7 @@ impl ParkingSchedule {
         })
     }
 
-    pub(super) fn record_pass(&mut self, result: PassResult) {
+    pub(in crate::relay) fn record_pass(&mut self, result: PassResult) {
         let interval = (SCAN_COST_FACTOR * result.scan_time).clamp(MIN_INTERVAL, MAX_INTERVAL);
         *self = Self {
             next_pass_at: Some(result.ended_at + interval),
@@ -99,7 +99,7 @@ impl ParkingSchedule {
     }
 
     /// Records how far a claim without a window has searched. `None` is the end of the queue.
-    pub(super) fn record_claim(&mut self, scanned_to: Option<i64>) {
+    pub(in crate::relay) fn record_claim(&mut self, scanned_to: Option<i64>) {
         self.scanned_to = self.scanned_to.max(scanned_to.unwrap_or(i64::MAX));
     }
 
@@ -108,7 +108,8 @@ impl ParkingSchedule {
         self.next_pass_at = None;
     }
 
-    pub(super) fn is_obstructed(&self) -> bool {
+    /// Returns whether the queue starts with many blocked events that are not parked yet.
+    pub(in crate::relay) fn is_obstructed(&self) -> bool {
         self.is_obstructed
     }
 }

@@ -394,19 +394,15 @@ pub(super) struct Definition<M> {
 impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
     fn from(subscription: Subscription<M>) -> Self {
         let handler_topics = subscription.handler_topics();
+        let has_listed_topics = subscription.topics.is_some();
+        let filter = subscription.handler.as_ref().map(|handler| &handler.filter);
+        let has_tenant_topics =
+            matches!(filter, Some(Filter::Changes(it)) if it.entity().has_tenant_topics());
         Self {
-            has_conditions: matches!(
-                subscription.handler.as_ref().map(|handler| &handler.filter),
-                Some(Filter::Changes(changes)) if changes.has_conditions()
-            ),
-            has_listed_topics: subscription.topics.is_some(),
-            is_for_all_tenants: matches!(
-                subscription.handler.as_ref().map(|handler| &handler.filter),
-                Some(Filter::Changes(changes)) if changes.entity().has_tenant_topics()
-            ) && subscription.topics.is_none(),
-            lacks_topics: subscription.handler.as_ref().is_some_and(|handler| {
-                matches!(handler.filter, Filter::Received) && !handler.has_listed_topics
-            }),
+            has_conditions: matches!(filter, Some(Filter::Changes(it)) if it.has_conditions()),
+            has_listed_topics,
+            is_for_all_tenants: has_tenant_topics && !has_listed_topics,
+            lacks_topics: matches!(filter, Some(Filter::Received)) && !has_listed_topics,
             dead_letters: subscription
                 .handler
                 .and_then(|handler| handler.dead_letters),
