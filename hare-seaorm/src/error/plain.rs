@@ -75,10 +75,8 @@ impl PlainCall {
 /// Programs retry on that result, although the `DbErr` has no room for it.
 pub(super) fn find_unwrapped(error: &DbErr) -> Option<&'static Error> {
     static CONFLICT: LazyLock<Error> = LazyLock::new(|| {
-        Error::retryable(
-            "a captured write",
-            "it conflicted with another transaction; roll back and retry the transaction",
-        )
+        let reason = "it conflicted with another transaction; roll back and retry the transaction";
+        Error::retryable("a captured write", reason)
     });
     let wanted = driver_error(error)?;
     let unwrapped = UNWRAPPED.lock();

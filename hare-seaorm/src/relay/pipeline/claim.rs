@@ -348,9 +348,8 @@ impl<E: OutboxEntity> Pipeline<'_, E> {
             }
             telemetry::record_claim(store.outbox(), events, claim.duration);
             if claim.request.scan.window.is_none() {
-                self.planner()
-                    .parking
-                    .record_claim(claim.claimed.scanned_to);
+                let scanned_to = claim.claimed.scanned_to;
+                self.planner().parking.record_claim(scanned_to);
             }
             return Ok(claim);
         }

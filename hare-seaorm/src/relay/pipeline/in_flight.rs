@@ -52,7 +52,10 @@ pub(super) enum FollowUp {
 impl From<Error> for SettledPart {
     fn from(error: Error) -> Self {
         Self {
-            settled: Settled::from(error),
+            settled: Settled {
+                error: Some(error),
+                ..Settled::default()
+            },
             follow_up: FollowUp::Claim,
         }
     }

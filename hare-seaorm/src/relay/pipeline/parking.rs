@@ -6,7 +6,6 @@ use super::in_flight::InFlightBatches;
 use crate::error::Error;
 use crate::outbox::OutboxEntity;
 use crate::outbox::topics::TopicFilter;
-use crate::relay::planner::Limits;
 use crate::relay::planner::{ParkingPass, PassResult};
 use crate::store::claim::Scan;
 use crate::store::queue::waiting::{DueRange, ParkedPage};

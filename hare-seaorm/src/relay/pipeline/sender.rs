@@ -247,9 +247,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
 
     /// Returns whether an event that has waited since `time` has exceeded `max_unavailable`.
     fn is_overdue(&self, time: DateTimeUtc) -> bool {
-        let waited = (self.control.claimed_at - time)
-            .to_std()
-            .unwrap_or_default();
+        let claimed_at = self.control.claimed_at;
+        let waited = (claimed_at - time).to_std().unwrap_or_default();
         let max_unavailable = self.pipeline.queue.options.max_unavailable;
         max_unavailable.is_some_and(|limit| waited > limit)
     }

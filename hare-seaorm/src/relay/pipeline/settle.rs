@@ -47,15 +47,6 @@ pub(in crate::relay) struct Settled {
     pub(in crate::relay) error: Option<Error>,
 }
 
-impl From<Error> for Settled {
-    fn from(error: Error) -> Self {
-        Self {
-            error: Some(error),
-            ..Self::default()
-        }
-    }
-}
-
 impl Settled {
     pub(in crate::relay) fn add(&mut self, other: Self) {
         self.outcome += other.outcome;

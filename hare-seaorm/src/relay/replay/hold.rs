@@ -153,6 +153,6 @@ fn hold_lost() -> Error {
     Error::retryable(
         "replaying events",
         "the hold on new events could not be renewed in the database, so relays may have \
-                 delivered new events meanwhile",
+         delivered new events meanwhile",
     )
 }

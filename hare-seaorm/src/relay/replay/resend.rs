@@ -96,10 +96,8 @@ impl<'r, E: OutboxEntity> Resender<'r, E> {
             let token_wait = self.apply_rate_limits(&mut round).await?;
             pool_permits.truncate(round.len());
             if round.is_empty() {
-                let clock = self.store.clock();
-                clock
-                    .wait_until(clock.monotonic() + token_wait.unwrap_or_default())
-                    .await;
+                let wait = token_wait.unwrap_or_default();
+                self.store.clock().sleep(wait).await;
                 continue;
             }
             let failures = self.send_round(round, pool_permits).await;

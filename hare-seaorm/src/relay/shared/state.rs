@@ -101,7 +101,11 @@ pub(in crate::relay) struct Successes {
 
 impl QueueState {
     pub(in crate::relay) fn new(receivers: Receivers) -> Self {
-        let pipelines = receivers.resolve().into_iter().map(PipelineState::new);
+        let pipeline = |receiver| PipelineState {
+            receiver,
+            ..PipelineState::default()
+        };
+        let pipelines = receivers.resolve().into_iter().map(pipeline);
         Self {
             pipelines: pipelines.map(Arc::new).collect(),
             ..Self::default()
@@ -204,13 +208,6 @@ pub(in crate::relay) struct PipelineState {
 }
 
 impl PipelineState {
-    fn new(receiver: ReceiverSpec) -> Self {
-        Self {
-            receiver,
-            ..Self::default()
-        }
-    }
-
     /// Returns those of `topics` that are routed to this receiver.
     pub(in crate::relay) fn topics_within(&self, topics: &TopicFilter) -> TopicFilter {
         TopicFilter {

@@ -320,10 +320,8 @@ impl<E: OutboxEntity> BatchSender<'_, E> {
         workers.start(vec![worker], &pipeline.slots.blocking);
         workers.next().await;
         ended.await.map_err(|_| {
-            Error::retryable(
-                "delivering events",
-                "the runtime has cancelled the handler's task",
-            )
+            let reason = "the runtime has cancelled the handler's task";
+            Error::retryable("delivering events", reason)
         })
     }
 }
