@@ -47,11 +47,10 @@ Examples:
   hare-outbox subscriptions enable customer-7 --send-missed
   hare-outbox subscriptions remove customer-7";
 
-const GLOBAL_HEADING: &str = "Global options";
-
 /// Inspect and manage a hare-seaorm outbox
 #[derive(Parser)]
 #[command(name = "hare-outbox", version, after_help = EXIT_STATUS)]
+#[command(next_help_heading = "Global options")]
 pub(crate) struct Arguments {
     /// Database URL (postgres://, mysql://, mariadb:// or sqlite://)
     ///
@@ -59,7 +58,6 @@ pub(crate) struct Arguments {
     #[arg(
         long,
         global = true,
-        help_heading = GLOBAL_HEADING,
         env = "DATABASE_URL",
         hide_env_values = true,
         value_name = "URL"
@@ -69,7 +67,6 @@ pub(crate) struct Arguments {
     #[arg(
         long,
         global = true,
-        help_heading = GLOBAL_HEADING,
         default_value = "hare_outbox",
         value_name = "NAME"
     )]
@@ -78,15 +75,15 @@ pub(crate) struct Arguments {
     ///
     /// It applies to status, show, retry, resend, replay, pause, resume, paused, retrying, dead and
     /// cleanup --dead-lettered.
-    #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
+    #[arg(long, global = true, value_name = "NAME")]
     pub(crate) subscription: Option<String>,
     /// Print one JSON object per line, with stable field names
     ///
     /// Progress, warnings and errors still go to standard error.
-    #[arg(long, global = true, help_heading = GLOBAL_HEADING)]
+    #[arg(long, global = true)]
     pub(crate) json: bool,
     /// Name to record in the audit log, instead of your user and host
-    #[arg(long, global = true, help_heading = GLOBAL_HEADING, value_name = "NAME")]
+    #[arg(long, global = true, value_name = "NAME")]
     pub(crate) operator: Option<String>,
     #[command(subcommand)]
     pub(crate) command: Command,
@@ -128,25 +125,7 @@ pub(crate) enum Command {
     ///
     /// The command warns if it may have missed events, for example because they are deleted on
     /// delivery.
-    Tail {
-        /// Number of recent events to list, at most 10000
-        #[arg(
-            short = 'n',
-            long,
-            value_name = "COUNT",
-            default_value_t = 10,
-            value_parser = clap::value_parser!(u64).range(..=10_000)
-        )]
-        lines: u64,
-        /// Exit after listing the recent events
-        #[arg(long)]
-        no_follow: bool,
-        /// Include payloads
-        #[arg(long)]
-        payload: bool,
-        #[command(flatten)]
-        filter: TopicOptions,
-    },
+    Tail(TailOptions),
     /// Retry failed events now, skipping their backoff
     ///
     /// Relays also probe the receivers that are unavailable, at their next poll.
@@ -187,16 +166,7 @@ pub(crate) enum Command {
     ///
     /// New events are still written, and stay pending until the pause ends.
     #[command(after_help = PAUSE_EXAMPLES)]
-    Pause {
-        /// Topic, or a prefix pattern such as 'mail.*' (case-sensitive)
-        topic: String,
-        /// Reason to show to other operators
-        #[arg(long, value_name = "TEXT")]
-        reason: Option<String>,
-        /// Resume automatically after a duration such as 1h30m, or at a date (UTC by default)
-        #[arg(long = "for", visible_alias = "until", value_name = "TIME", value_parser = parse_until)]
-        duration: Option<Duration>,
-    },
+    Pause(PauseOptions),
     /// Resume delivery of a paused topic
     Resume {
         /// Topic or pattern, exactly as it was paused
@@ -215,18 +185,7 @@ pub(crate) enum Command {
     Subscriptions(SubscriptionCommand),
     /// Permanently delete old delivered events or dead letters
     #[command(after_help = CLEANUP_EXAMPLES)]
-    Cleanup {
-        #[command(flatten)]
-        ages: CleanupAges,
-        /// Count the events without deleting them
-        #[arg(long)]
-        dry_run: bool,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
-        #[command(flatten)]
-        filter: TopicOptions,
-    },
+    Cleanup(CleanupOptions),
     /// Permanently erase a tenant's delivered events and its history
     ///
     /// It erases the changes that have the tenant in --field or in a topic of the default template,
@@ -238,25 +197,75 @@ pub(crate) enum Command {
     #[command(after_help = ERASE_TENANT_EXAMPLES)]
     EraseTenant(EraseTenantOptions),
     /// Serve the web dashboard
-    Serve {
-        /// Address to listen on. Any but loopback needs a password in `HARE_DASHBOARD_PASSWORD`
-        #[arg(
-            long,
-            value_name = "ADDRESS",
-            default_value = "127.0.0.1:8080",
-            value_parser = parse_listen
-        )]
-        listen: SocketAddr,
-        /// Allow retrying, deleting and pausing from the dashboard
-        #[arg(long)]
-        allow_changes: bool,
-    },
+    Serve(ServeOptions),
     /// Check the outbox table's columns, indexes and sequence
     Check,
     /// Print the library's migrations as SQL, without connecting
     ///
     /// Apply each step once, in order, with your migration tool. Later releases only append steps.
     Sql(SqlOptions),
+}
+
+#[derive(Args)]
+pub(crate) struct TailOptions {
+    /// Number of recent events to list, at most 10000
+    #[arg(
+        short = 'n',
+        long,
+        value_name = "COUNT",
+        default_value_t = 10,
+        value_parser = clap::value_parser!(u64).range(..=10_000)
+    )]
+    pub(crate) lines: u64,
+    /// Exit after listing the recent events
+    #[arg(long)]
+    pub(crate) no_follow: bool,
+    /// Include payloads
+    #[arg(long)]
+    pub(crate) payload: bool,
+    #[command(flatten)]
+    pub(crate) filter: TopicOptions,
+}
+
+#[derive(Args)]
+pub(crate) struct PauseOptions {
+    /// Topic, or a prefix pattern such as 'mail.*' (case-sensitive)
+    pub(crate) topic: String,
+    /// Reason to show to other operators
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) reason: Option<String>,
+    /// Resume automatically after a duration such as 1h30m, or at a date (UTC by default)
+    #[arg(long = "for", visible_alias = "until", value_name = "TIME", value_parser = parse_until)]
+    pub(crate) duration: Option<Duration>,
+}
+
+#[derive(Args)]
+pub(crate) struct CleanupOptions {
+    #[command(flatten)]
+    pub(crate) ages: CleanupAges,
+    /// Count the events without deleting them
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) filter: TopicOptions,
+}
+
+#[derive(Args)]
+pub(crate) struct ServeOptions {
+    /// Address to listen on. Any but loopback needs a password in `HARE_DASHBOARD_PASSWORD`
+    #[arg(
+        long,
+        value_name = "ADDRESS",
+        default_value = "127.0.0.1:8080",
+        value_parser = parse_listen
+    )]
+    pub(crate) listen: SocketAddr,
+    /// Allow retrying, deleting and pausing from the dashboard
+    #[arg(long)]
+    pub(crate) allow_changes: bool,
 }
 
 #[derive(Args)]
@@ -309,11 +318,11 @@ impl Command {
     /// Returns why `--subscription` cannot be used with this command, and a hint.
     pub(crate) fn subscription_problem(&self) -> Option<&'static str> {
         Some(match self {
-            Self::Tail { .. } => {
+            Self::Tail(_) => {
                 "`tail` lists the events of the whole outbox\n\
                  hint: pass the subscription's topics to --topic instead"
             }
-            Self::Cleanup { ages, .. } if ages.published.is_some() => {
+            Self::Cleanup(options) if options.ages.published.is_some() => {
                 "all subscriptions share the events that `cleanup --published` deletes\n\
                  hint: omit --subscription; events that a subscription still needs are kept"
             }
@@ -321,7 +330,7 @@ impl Command {
                 "`subscriptions` takes the name as an argument\n\
                  hint: see `hare-outbox subscriptions --help`"
             }
-            Self::Serve { .. }
+            Self::Serve(_)
             | Self::EraseTenant(_)
             | Self::Check
             | Self::Cancel { .. }
@@ -344,17 +353,7 @@ pub(crate) enum SubscriptionCommand {
     ///
     /// Its events accumulate until a relay serves it. While an outbox has a subscription, relays
     /// without subscriptions deliver none of its events.
-    Create {
-        /// Subscription name
-        name: String,
-        /// First events that the subscription receives
-        #[arg(long, value_enum, value_name = "START", default_value = "now")]
-        start_at: StartAt,
-        #[command(flatten)]
-        filter: TopicOptions,
-        #[command(flatten)]
-        switch: SwitchOptions,
-    },
+    Create(CreateOptions),
     /// Rename a subscription, keeping its events
     ///
     /// Run this before you deploy the new name. Relays that declare the former name keep serving
@@ -439,9 +438,16 @@ pub(crate) struct CatchUpOptions {
     pub(crate) include_outdated: bool,
 }
 
-// The options for an outbox that switches from direct relays.
-#[derive(clap::Args)]
-pub(crate) struct SwitchOptions {
+#[derive(Args)]
+pub(crate) struct CreateOptions {
+    /// Subscription name
+    pub(crate) name: String,
+    /// First events that the subscription receives
+    #[arg(long, value_enum, value_name = "START", default_value = "now")]
+    pub(crate) start_at: StartAt,
+    #[command(flatten)]
+    pub(crate) filter: TopicOptions,
+    // The remaining options are for an outbox that switches from direct relays.
     /// Also create this subscription atomically (repeatable, also for several topics of one name)
     #[arg(long, value_name = "NAME=TOPIC", value_parser = parse_name_and_topic)]
     pub(crate) with: Vec<(String, String)>,
@@ -475,10 +481,7 @@ pub(crate) enum RetryingCommand {
     ///
     /// They block their ordering keys until you run `hare-outbox dead delete` or
     /// `hare-outbox dead retry`. Events that are in flight are skipped.
-    DeadLetter {
-        #[command(flatten)]
-        selection: EventSelection,
-    },
+    DeadLetter(EventSelection),
 }
 
 #[derive(Subcommand)]
@@ -492,10 +495,7 @@ pub(crate) enum DeadLetterCommand {
         id: Uuid,
     },
     /// Retry dead letters, resetting their attempt count
-    Retry {
-        #[command(flatten)]
-        selection: EventSelection,
-    },
+    Retry(EventSelection),
     /// Permanently delete dead letters, unblocking their ordering keys
     Delete {
         #[command(flatten)]

@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +15,8 @@ use sea_orm::{ConnectOptions, Database, DatabaseConnection, DbBackend};
 use uuid::Uuid;
 
 use crate::arguments::{
-    Arguments, CleanupAges, Command, DeadLetterCommand, EventSelection, PageOptions, ReplayOptions,
-    RetryingCommand, SubscriptionCommand,
+    Arguments, CleanupOptions, Command, DeadLetterCommand, EventSelection, PageOptions,
+    PauseOptions, ReplayOptions, RetryingCommand, ServeOptions, SubscriptionCommand, TailOptions,
 };
 use crate::erase_tenant;
 use crate::errors::{BoxError, error_chain};
@@ -109,7 +108,7 @@ pub(crate) async fn run(arguments: Arguments) -> CommandResult {
 /// Returns true if `command` may prompt the user before it deletes events.
 fn needs_confirmation(command: &Command) -> bool {
     match command {
-        Command::Cleanup { yes, dry_run, .. } => !yes && !dry_run,
+        Command::Cleanup(options) => !options.yes && !options.dry_run,
         Command::EraseTenant(options) => !options.yes && !options.dry_run,
         Command::Dead(DeadLetterCommand::Delete { yes, selection }) => {
             !yes && selection.ids.is_empty()
@@ -202,12 +201,7 @@ impl Session {
         match command {
             Command::Status { by_topic, filter } => self.status(&filter.topics, by_topic).await,
             Command::Show { id } => self.show(id).await,
-            Command::Tail {
-                lines,
-                no_follow,
-                payload,
-                filter,
-            } => self.tail(&filter.topics, lines, no_follow, payload).await,
+            Command::Tail(options) => self.tail(&options).await,
             Command::Retry { filter, .. } => self.retry(&filter.topics).await,
             Command::Resend { id } => {
                 let run = async |admin: OutboxAdmin| resend(&admin, &self.output, id).await;
@@ -215,23 +209,19 @@ impl Session {
             }
             Command::Cancel { key } => self.cancel(&key).await,
             Command::Replay(options) => self.replay(&options).await,
-            Command::Pause {
-                topic,
-                reason,
-                duration,
-            } => self.pause(topic, reason, duration).await,
+            Command::Pause(options) => self.pause(options).await,
             Command::Resume { topic } => self.resume(&topic).await,
             Command::Paused => {
                 self.output.print_pauses(&self.pauses().await?)?;
                 Ok(Outcome::Success)
             }
             Command::Retrying(RetryingCommand::List(page)) => self.list_retrying(&page).await,
-            Command::Retrying(RetryingCommand::DeadLetter { selection }) => {
+            Command::Retrying(RetryingCommand::DeadLetter(selection)) => {
                 self.dead_letter_retrying(&selection).await
             }
             Command::Dead(DeadLetterCommand::List(page)) => self.list_dead_letters(&page).await,
             Command::Dead(DeadLetterCommand::Show { id }) => self.show_dead_letter(id).await,
-            Command::Dead(DeadLetterCommand::Retry { selection }) => {
+            Command::Dead(DeadLetterCommand::Retry(selection)) => {
                 self.retry_dead_letters(&selection).await
             }
             Command::Dead(DeadLetterCommand::Delete { selection, yes }) => {
@@ -242,16 +232,8 @@ impl Session {
                 let run = async |admin| Subscriptions { admin, output }.run(&command).await;
                 self.with_wakeup(&[], run).await
             }
-            Command::Cleanup {
-                ages,
-                dry_run,
-                yes,
-                filter,
-            } => self.cleanup(&filter.topics, &ages, dry_run, yes).await,
-            Command::Serve {
-                listen,
-                allow_changes,
-            } => self.serve(listen, allow_changes).await,
+            Command::Cleanup(options) => self.cleanup(&options).await,
+            Command::Serve(options) => self.serve(&options).await,
             Command::EraseTenant(options) => {
                 erase_tenant::run(&self.admin(), &self.output, &options).await
             }
@@ -304,15 +286,10 @@ impl Session {
 
     /// Prints the latest `lines` events. Unless `no_follow` is set, it then prints new events until
     /// standard output is closed.
-    async fn tail(
-        &self,
-        topics: &[String],
-        lines: u64,
-        no_follow: bool,
-        with_payload: bool,
-    ) -> CommandResult {
+    async fn tail(&self, options: &TailOptions) -> CommandResult {
+        let (topics, with_payload) = (&options.filter.topics, options.payload);
         let admin = self.selected(topics).await?;
-        let mut tail = admin.tail(lines);
+        let mut tail = admin.tail(options.lines);
         if with_payload {
             tail = tail.with_payload();
         }
@@ -331,7 +308,7 @@ impl Session {
                 self.output
                     .print_event(event, with_payload, is_dispatching)?;
             }
-            if no_follow || self.output.is_stdout_closed.get() {
+            if options.no_follow || self.output.is_stdout_closed.get() {
                 return Ok(Outcome::Success);
             }
             if is_idle {
@@ -384,15 +361,11 @@ impl Session {
 
     /// Pauses `topic` and prints when the pause ends. Warns if another pause covers the topic for
     /// longer than the requested `duration`.
-    async fn pause(
-        &self,
-        topic: String,
-        reason: Option<String>,
-        duration: Option<Duration>,
-    ) -> CommandResult {
+    async fn pause(&self, options: PauseOptions) -> CommandResult {
+        let (topic, duration) = (options.topic, options.duration);
         let admin = self.selected(&[]).await?;
         let mut pause = admin.pause(&topic);
-        if let Some(reason) = reason {
+        if let Some(reason) = options.reason {
             pause = pause.reason(reason);
         }
         if let Some(duration) = duration {
@@ -626,15 +599,11 @@ impl Session {
     /// Deletes the delivered events and dead letters that are older than `ages`, and prints how
     /// many.
     ///
-    /// Counts the events first and prompts for confirmation. With `skip_prompt`, deletes without a
-    /// prompt. With `dry_run`, only prints the counts.
-    async fn cleanup(
-        &self,
-        topics: &[String],
-        ages: &CleanupAges,
-        dry_run: bool,
-        skip_prompt: bool,
-    ) -> CommandResult {
+    /// Counts the events first and prompts for confirmation. With `yes`, deletes without a prompt.
+    /// With `dry_run`, only prints the counts.
+    async fn cleanup(&self, options: &CleanupOptions) -> CommandResult {
+        let (topics, ages) = (&options.filter.topics, &options.ages);
+        let (dry_run, skip_prompt) = (options.dry_run, options.yes);
         let admin = self.selected(topics).await?;
         let published = ages.published.map(|age| admin.cleanup_published(age));
         let dead_lettered = ages
@@ -671,10 +640,11 @@ impl Session {
     }
 
     /// Checks that the table is an outbox, and serves the dashboard until the process ends.
-    async fn serve(&self, listen: SocketAddr, allow_changes: bool) -> CommandResult {
+    async fn serve(&self, options: &ServeOptions) -> CommandResult {
         require_table(&self.admin()).await?;
-        let operator = allow_changes.then(|| self.operator.clone());
-        serve(self.db.clone(), self.output.table.clone(), listen, operator).await?;
+        let operator = options.allow_changes.then(|| self.operator.clone());
+        let table = self.output.table.clone();
+        serve(self.db.clone(), table, options.listen, operator).await?;
         Ok(Outcome::Success)
     }
 

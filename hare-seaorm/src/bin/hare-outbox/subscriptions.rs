@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use hare_seaorm::__private::{matches_any, require_table};
 use hare_seaorm::Start;
 use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
-use serde::{Serialize, Serializer};
+use serde::Serialize;
+use serde_json::json;
 
-use crate::arguments::{CatchUpOptions, StartAt, SubscriptionCommand, SwitchOptions};
+use crate::arguments::{CatchUpOptions, CreateOptions, StartAt, SubscriptionCommand};
 use crate::errors::BoxError;
 use crate::outcome::{CommandResult, Outcome};
 use crate::output::Output;
@@ -21,15 +22,8 @@ use crate::text::{counted, sanitize, truncate};
 #[derive(Serialize)]
 struct ChangeLine<'a, T: Serialize> {
     name: &'a str,
-    #[serde(flatten, serialize_with = "serialize_fields")]
-    fields: &'a [(&'a str, T)],
-}
-
-fn serialize_fields<S: Serializer>(
-    fields: &[(&str, impl Serialize)],
-    to: S,
-) -> Result<S::Ok, S::Error> {
-    to.collect_map(fields.iter().map(|(name, value)| (name, value)))
+    #[serde(flatten)]
+    fields: T,
 }
 
 /// Runs the commands on the subscriptions of one outbox.
@@ -42,12 +36,7 @@ impl Subscriptions<'_> {
     pub(crate) async fn run(&self, command: &SubscriptionCommand) -> CommandResult {
         match command {
             SubscriptionCommand::List => self.list().await,
-            SubscriptionCommand::Create {
-                name,
-                start_at,
-                filter,
-                switch,
-            } => self.create(name, &filter.topics, *start_at, switch).await,
+            SubscriptionCommand::Create(options) => self.create(options).await,
             SubscriptionCommand::Rename { name, new_name } => self.rename(name, new_name).await,
             SubscriptionCommand::SwitchBack { yes } => self.switch_back(*yes).await,
             SubscriptionCommand::SetTopics { name, topics, yes } => {
@@ -75,14 +64,8 @@ impl Subscriptions<'_> {
         Ok(Outcome::Success)
     }
 
-    async fn create(
-        &self,
-        name: &str,
-        topics: &[String],
-        start_at: StartAt,
-        switch: &SwitchOptions,
-    ) -> CommandResult {
-        let admin = &self.admin;
+    async fn create(&self, options: &CreateOptions) -> CommandResult {
+        let (admin, name) = (&self.admin, options.name.as_str());
         if admin.is_audit_log() {
             return Err(format!(
                 "cannot subscribe to `{}`: it is an audit log, whose events are never delivered\n\
@@ -91,7 +74,7 @@ impl Subscriptions<'_> {
             )
             .into());
         }
-        let topics = match topics {
+        let topics = match options.filter.topics.as_slice() {
             [] => &["*".to_owned()],
             topics => topics,
         };
@@ -107,7 +90,7 @@ impl Subscriptions<'_> {
             )
             .into());
         }
-        let start = match start_at {
+        let start = match options.start_at {
             StartAt::Now => Start::Now,
             StartAt::Retained => Start::Retained,
             StartAt::Backfill => Start::Backfill,
@@ -116,9 +99,9 @@ impl Subscriptions<'_> {
             .create_subscription(name)
             .topics(topics)
             .start_at(start)
-            .abandon_topics(&switch.abandoned);
+            .abandon_topics(&options.abandoned);
         let mut others: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for (other, topic) in &switch.with {
+        for (other, topic) in &options.with {
             others.entry(other).or_default().push(topic);
         }
         for (other, topics) in others {
@@ -130,7 +113,7 @@ impl Subscriptions<'_> {
         } else {
             format!("The subscription `{shown_name}` already exists, and was not changed")
         };
-        self.report(name, &[("created", created)], &message)?;
+        self.report(name, json!({"created": created}), &message)?;
         if created && existing.is_empty() {
             write_stderr(
                 "warning: this is the outbox's first subscription, so relays without subscriptions \
@@ -148,7 +131,7 @@ impl Subscriptions<'_> {
         } else {
             format!("The subscription already has the name `{to}`")
         };
-        self.report(name, &[("renamed", renamed)], &message)
+        self.report(name, json!({"renamed": renamed}), &message)
     }
 
     async fn switch_back(&self, skip_prompt: bool) -> CommandResult {
@@ -196,13 +179,7 @@ impl Subscriptions<'_> {
         if result.erased > 0 {
             message += &format!(", and skipped {}", counted(result.erased, "erased event"));
         }
-        let fields = [
-            ("queued", result.queued),
-            ("outdated", result.outdated),
-            ("repeated", result.repeated),
-            ("erased", result.erased),
-        ];
-        self.report(name, &fields, &message)?;
+        self.report(name, result, &message)?;
         let events = counted(result.outdated, "outdated event");
         match (result.outdated, options.include_outdated) {
             (0, _) => {}
@@ -230,7 +207,7 @@ impl Subscriptions<'_> {
             ("none", "has no unfinished backfill, and was not changed")
         };
         let message = format!("The subscription `{}` {result}", sanitize(name));
-        self.report(name, &[("backfill", backfill)], &message)
+        self.report(name, json!({"backfill": backfill}), &message)
     }
 
     async fn enable(&self, name: &str, send_missed: bool) -> CommandResult {
@@ -246,7 +223,7 @@ impl Subscriptions<'_> {
             (true, false) => "is enabled, without its missed events",
         };
         let message = format!("The subscription `{}` {result}", sanitize(name));
-        self.report(name, &[("enabled", enabled)], &message)
+        self.report(name, json!({"enabled": enabled}), &message)
     }
 
     async fn remove(&self, name: &str, skip_prompt: bool) -> CommandResult {
@@ -279,16 +256,11 @@ impl Subscriptions<'_> {
     fn report_discarded(&self, name: &str, action: &str, discarded: u64) -> CommandResult {
         let events = counted(discarded, "undelivered event");
         let message = format!("{action} and discarded {events}");
-        self.report(name, &[("discarded", discarded)], &message)
+        self.report(name, json!({"discarded": discarded}), &message)
     }
 
     /// Prints `message`, or with `--json` the subscription's name and `fields`.
-    fn report<T: Serialize>(
-        &self,
-        name: &str,
-        fields: &[(&str, T)],
-        message: &str,
-    ) -> CommandResult {
+    fn report(&self, name: &str, fields: impl Serialize, message: &str) -> CommandResult {
         let line = ChangeLine { name, fields };
         self.output.print_either(&line, message)?;
         Ok(Outcome::Success)

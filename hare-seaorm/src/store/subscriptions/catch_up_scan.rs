@@ -29,7 +29,7 @@ const MAX_PAGE_ATTEMPTS: u32 = 20;
 const PAGE_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The result of a [catch-up](crate::admin::OutboxAdmin::catch_up_subscription).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct CaughtUp {
     /// The number of missed events that were queued.
