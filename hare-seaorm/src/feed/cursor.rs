@@ -28,7 +28,6 @@ use crate::error::{ConfigError, Error};
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::{Scan, ScannedRow, Visibility};
-use crate::store::history::horizon::Horizon;
 
 /// The maximum number of events whose keys one query reads.
 const KEY_BATCH_SIZE: usize = 512;
@@ -234,7 +233,7 @@ impl Cursor {
     /// Returns true if retention can explain why the newest seen event is gone.
     async fn is_behind_horizon(&self, store: &Store) -> Result<bool, Error> {
         let horizon = store.horizon_of_topics(&TopicFilter::default()).await?;
-        Ok(matches!(horizon, Horizon::At(time) if Some(time) >= self.newest_created_at()))
+        Ok(horizon.is_some() && horizon >= self.newest_created_at())
     }
 
     fn rewind(&mut self, head: i64) {

@@ -20,7 +20,7 @@ use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::feed::tail::NumberedEvent;
 use crate::store::feed::{Columns, Scan, Visibility};
-use crate::store::history::horizon::{Horizon, TopicHorizon};
+use crate::store::history::horizon::TopicHorizon;
 
 /// How far a horizon can be rounded up.
 const ROUNDING: TimeDelta = TimeDelta::microseconds(999);
@@ -60,10 +60,8 @@ pub(super) async fn horizon_after(
     topics: &TopicFilter,
     since: Option<DateTimeUtc>,
 ) -> Result<Option<DateTimeUtc>, Error> {
-    Ok(match store.horizon_of_topics(topics).await? {
-        Horizon::At(horizon) if Some(horizon) > since => Some(horizon),
-        _ => None,
-    })
+    let horizon = store.horizon_of_topics(topics).await?;
+    Ok(horizon.filter(|_| horizon > since))
 }
 
 /// Returns true if a pull from `before` to `after` may have skipped a deleted event of `topics`.
@@ -115,7 +113,7 @@ pub(crate) async fn is_deleted_after(
     time: DateTimeUtc,
 ) -> Result<bool, Error> {
     let horizon = store.horizon_of_topics(topics).await?;
-    Ok(matches!(horizon, Horizon::At(horizon) if horizon - time > ROUNDING))
+    Ok(horizon.is_some_and(|horizon| horizon - time > ROUNDING))
 }
 
 /// Returns the next value of [`Progress::horizon`]. It is valid once a read that starts after this
@@ -124,7 +122,7 @@ pub(super) async fn next_horizon(
     store: &Store,
     progress: &Progress,
 ) -> Result<Option<DateTimeUtc>, Error> {
-    let Horizon::At(horizon) = store.horizon_older_than(RECENT).await? else {
+    let Some(horizon) = store.horizon_older_than(RECENT).await? else {
         return Ok(progress.horizon);
     };
     let since = unread_since(store, progress).await?;

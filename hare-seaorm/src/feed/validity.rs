@@ -13,7 +13,6 @@ use super::sequences::Sequences;
 use crate::error::Error;
 use crate::outbox::topics::TopicFilter;
 use crate::store::Store;
-use crate::store::history::horizon::Horizon;
 
 /// An event counts as a reuse of its sequence if it is this much newer than the position.
 /// Concurrent events are out of order by less, and a failover takes longer.
@@ -43,10 +42,10 @@ pub(super) async fn validate(
         && (stored.is_some() || *anchor == Anchor::NONE)
         && progress.passed_until.is_some();
     let horizon = match is_intact {
-        true => Horizon::None,
+        true => None,
         false => store.horizon_of_topics(&TopicFilter::default()).await?,
     };
-    let has_reached = |time| matches!(horizon, Horizon::At(horizon) if Some(horizon) >= time);
+    let has_reached = |time: Option<_>| horizon.is_some() && horizon >= time;
     let has_expired = has_reached(anchor.created_at.or(progress.passed_until));
     let is_valid = match (stored, progress.passed_until) {
         (Some(event), _) if !anchor.is(&event) => false,
@@ -62,8 +61,8 @@ pub(super) async fn validate(
             let is_last_known = last.is_none()
                 || (has_none && created_at.is_some() && created_at <= progress.horizon);
             // Only a restore moves a horizon back, and deleting the anchor moves it forward.
-            let is_explained = has_reached(progress.horizon)
-                && (has_none || progress.horizon.map(Horizon::At) != Some(horizon));
+            let is_explained =
+                has_reached(progress.horizon) && (has_none || progress.horizon != horizon);
             (is_present && head <= newest) || (is_last_known && is_explained)
         }
     };

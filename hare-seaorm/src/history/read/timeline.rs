@@ -53,9 +53,9 @@ impl<E: CapturedEntity> History<E> {
         let first = self.changes.first();
         let never_existed = first.is_none() && matches!(self.current, RowState::Absent);
         match self.horizon {
-            Horizon::At(horizon) => Some(self.complete_from(horizon).min(self.loaded_at)),
-            Horizon::None if never_existed || first.is_some_and(Change::creates_row) => None,
-            Horizon::None => Some(first.map_or(self.loaded_at, |first| first.occurred_at)),
+            Some(horizon) => Some(self.complete_from(horizon).min(self.loaded_at)),
+            None if never_existed || first.is_some_and(Change::creates_row) => None,
+            None => Some(first.map_or(self.loaded_at, |first| first.occurred_at)),
         }
     }
 
@@ -219,10 +219,7 @@ impl<E: CapturedEntity> History<E> {
     /// Returns true if the change is known to be later than the horizon, so that the library cannot
     /// have deleted any event that follows it.
     fn is_after_horizon(&self, change: &Change) -> bool {
-        match self.horizon {
-            Horizon::At(horizon) => change.occurred_at > horizon,
-            Horizon::None => true,
-        }
+        self.horizon.is_none_or(|time| change.occurred_at > time)
     }
 
     /// Fails with the reason if the entity does not capture updates, or if `time` is before
@@ -235,10 +232,8 @@ impl<E: CapturedEntity> History<E> {
             return Ok(());
         };
         let cause = match self.horizon {
-            Horizon::At(_) => {
-                "earlier events were deleted; `capture(history)` keeps them after delivery"
-            }
-            Horizon::None => {
+            Some(_) => "earlier events were deleted; `capture(history)` keeps them after delivery",
+            None => {
                 "the row has no earlier events; they were deleted, or the row predates its \
                  capture, or the entity was renamed without `renamed_from`"
             }

@@ -17,7 +17,7 @@ use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::history::change::Change;
 use crate::history::source::{history_table, read_error, table_names};
 use crate::json::JsonText;
-use crate::store::history::horizon::{self, Horizon};
+use crate::store::history::horizon;
 
 /// How long before its first stored change a transaction is assumed to have written others.
 const MAX_LEAD: TimeDelta = TimeDelta::minutes(1);
@@ -59,7 +59,7 @@ async fn load(conn: Conn<'_>, id: Uuid) -> Result<Vec<Change>, Error> {
     for table in tables {
         let (names, topics) = (table_names(conn, table), topics_in(table));
         let horizon = horizon::read(conn, &names, topics).await;
-        if let Horizon::At(deleted_until) = horizon.map_err(read_error)?
+        if let Some(deleted_until) = horizon.map_err(read_error)?
             && first_at - deleted_until <= MAX_LEAD
         {
             return Err(Error::cannot(

@@ -177,7 +177,7 @@ impl Survey<'_> {
         deleted: Deleted,
     ) -> Result<Vec<String>, Error> {
         let mut horizons = match self {
-            Self::Store(store) => store.recent_horizons(MAX_TOPIC_IDLE_TIME).await?,
+            Self::Store(store) => store.horizons_since(MAX_TOPIC_IDLE_TIME, None).await?,
             Self::Caller(conn, names) => horizon::recent(conn, names, MAX_TOPIC_IDLE_TIME).await?,
         };
         // Only a direct relay raises a horizon in advance.

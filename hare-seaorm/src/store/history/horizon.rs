@@ -41,15 +41,11 @@ use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, sq
 const TABLE: &str = "hare_horizon";
 const DURING: &str = "accessing the horizon";
 
-/// How far the library has deleted the events of some topics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Horizon {
-    /// No deletion is recorded.
-    None,
-    /// Events created up to and including this time may have been deleted. The time can be in the
-    /// future, because a relay that deletes events on delivery raises the horizon in advance.
-    At(DateTimeUtc),
-}
+/// How far the library has deleted the events of some topics. `None` if no deletion is recorded.
+///
+/// Events created up to and including this time may have been deleted. The time can be in the
+/// future, because a relay that deletes events on delivery raises the horizon in advance.
+pub(crate) type Horizon = Option<DateTimeUtc>;
 
 /// The horizon of one topic.
 #[derive(Debug)]
@@ -77,7 +73,7 @@ pub(crate) async fn read(
     patterns: Vec<TopicPattern>,
 ) -> Result<Horizon, DbErr> {
     if patterns.is_empty() {
-        return Ok(Horizon::None);
+        return Ok(None);
     }
     let topics = and_topics_indexed(names.backend, "", &TopicFilter::including(patterns));
     Executor::Caller(conn)
@@ -86,7 +82,7 @@ pub(crate) async fn read(
         .map_err(into_db_error)
 }
 
-/// Like [`Store::recent_horizons`], on the caller's connection.
+/// Like [`Store::horizons_since`] without `since`, on the caller's connection.
 pub(in crate::store) async fn recent(
     conn: Conn<'_>,
     names: &TableNames,
@@ -132,12 +128,7 @@ impl Store {
         Executor::Store(self).read(&self.names, &is_old).await
     }
 
-    /// Returns the horizons that are less than `age` old.
-    pub(crate) async fn recent_horizons(&self, age: Duration) -> Result<Vec<TopicHorizon>, Error> {
-        self.horizons_since(age, None).await
-    }
-
-    /// Like [`recent_horizons`](Self::recent_horizons), but adds those that are later than `since`.
+    /// Returns the horizons that are less than `age` old, or later than `since`.
     pub(crate) async fn horizons_since(
         &self,
         age: Duration,
@@ -257,7 +248,7 @@ impl Executor<'_> {
         for row in self.query(names, statement).await? {
             latest = latest.max(row.try_get("", "deleted_until").map_err(database_error)?);
         }
-        Ok(latest.map_or(Horizon::None, Horizon::At))
+        Ok(latest)
     }
 
     /// See [`Store::horizons_since`].
@@ -361,7 +352,7 @@ impl Executor<'_> {
             }
             (DbBackend::MySql, Some(schema)) => {
                 let mut locations = vec![Location::new(backend, Some(schema.clone()), table)];
-                if self.exists(other_database_statement(names)).await? {
+                if !self.rows(other_database_statement(names)).await?.is_empty() {
                     locations.push(Location::new(backend, None, &format!("{schema}.{table}")));
                 }
                 Ok(locations)
@@ -375,10 +366,6 @@ impl Executor<'_> {
             Self::Store(store) => store.rows(DURING, statement).await,
             Self::Caller(conn) => conn.query_all_raw(statement).await.map_err(database_error),
         }
-    }
-
-    async fn exists(self, statement: Statement) -> Result<bool, Error> {
-        Ok(!self.rows(statement).await?.is_empty())
     }
 
     async fn execute(self, statement: Statement) -> Result<(), Error> {

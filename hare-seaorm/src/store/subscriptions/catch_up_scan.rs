@@ -18,7 +18,6 @@ use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::TopicPattern;
 use crate::store::Store;
-use crate::store::history::horizon::Horizon;
 use crate::store::sql::sql;
 
 const DURING: &str = "catching up a subscription";
@@ -157,12 +156,11 @@ impl<'a> Scan<'a> {
             };
             // The horizon is read after the page, so that it covers all events that the page lacks.
             let deleted_until = match store.horizon_of_topics(&stored.topic_filter()).await? {
-                Horizon::None => None,
                 // A deleted event makes another outdated only if the subscription has received it.
-                Horizon::At(time) if stored.missed_since.is_some() => {
+                Some(time) if stored.missed_since.is_some() => {
                     Some(time).min(stored.recent.may_have_succeeded_until())
                 }
-                Horizon::At(time) => Some(time),
+                horizon => horizon,
             };
             let plan = self.plan(page, deleted_until);
             if store

@@ -20,7 +20,6 @@ use crate::history::source::{
     check_readable, check_source, check_stored, history_table, read_error,
 };
 use crate::history::warnings::warn_incomplete;
-use crate::store::history::horizon::Horizon;
 
 const DELETED_EVENTS: &str = "a cleanup may have deleted events of a family; add `history` to the \
     capture options, or keep `hare_history` for longer";
@@ -150,8 +149,8 @@ async fn load(conn: Conn<'_>, family: &Family, options: &PageOptions) -> Result<
         // A cleanup raises the horizon before it deletes, so the horizon is read after the events.
         for entity in entities {
             match load_horizon(conn, entity).await? {
-                Horizon::None => {}
-                Horizon::At(horizon) if inserted_at.is_some_and(|at| horizon < at) => {}
+                None => {}
+                Some(horizon) if inserted_at.is_some_and(|at| horizon < at) => {}
                 _ => warn_incomplete(entity, DELETED_EVENTS),
             }
         }

@@ -24,7 +24,6 @@ use crate::history::read::load::{
 use crate::history::read::timeline::{History, RowState, split_at};
 use crate::history::source::{check_readable, check_source, history_table};
 use crate::store::history::Direction;
-use crate::store::history::horizon::Horizon;
 
 /// Loads one page of a row's history. This is the bounded form of [`of`](crate::history::of).
 ///
@@ -167,7 +166,7 @@ async fn load<E: CapturedEntity>(
     let previous_since = position
         .and_then(|position| position.known_since)
         .map(DateTimeUtc::from_timestamp_nanos);
-    let known_since = if position.is_some() && history.horizon == Horizon::None {
+    let known_since = if position.is_some() && history.horizon.is_none() {
         // Nothing was deleted, so the result depends only on the first page.
         previous_since
     } else {
