@@ -37,12 +37,8 @@ impl Checker<'_> {
                  an update or delete of `{label}` skips even without a filter: make a SELECT policy \
                  cover those rows"
             );
-            self.add_case(
-                Level::Note,
-                "write-only rows",
-                Case::of(label).part(table),
-                message,
-            );
+            let case = Case::of(label).part(table);
+            self.add_case(Level::Note, "write-only rows", case, message);
         }
         Ok(())
     }
@@ -73,9 +69,8 @@ impl Checker<'_> {
                      key only in a `BEFORE INSERT` trigger, or in the application",
                     entity.label, key.name
                 );
-                let level = Level::Silent(Finding::ChangingKey);
                 let case = Case::of(&entity.label).part(key.name);
-                self.add_case(level, "changing key", case, message);
+                self.add_case(Finding::ChangingKey, "changing key", case, message);
             }
         }
         Ok(())
@@ -133,12 +128,8 @@ impl Checker<'_> {
              row, and writes of rows that share a key can be refused: mark every column of the \
              table's key with `#[sea_orm(primary_key)]`"
         );
-        self.add_case(
-            Level::Silent(Finding::PartialKey),
-            "non-unique key",
-            Case::of(label).part(table),
-            message,
-        );
+        let case = Case::of(label).part(table);
+        self.add_case(Finding::PartialKey, "non-unique key", case, message);
         Ok(())
     }
 }

@@ -135,7 +135,7 @@ impl Checker<'_> {
                  events: {hint}"
             );
             let case = Case::of(table).detail(format!("`{name}` writes {rows}"));
-            self.add_case(Level::Silent(Finding::TriggerWrite), hint, case, message);
+            self.add_case(Finding::TriggerWrite, hint, case, message);
         }
         Ok(())
     }
@@ -162,12 +162,8 @@ impl Checker<'_> {
                 entity.label
             );
             let case = Case::of(table).part(name);
-            self.add_case(
-                Level::Silent(Finding::RaiseFail),
-                &format!("failed {operation}"),
-                case,
-                message,
-            );
+            let cause = format!("failed {operation}");
+            self.add_case(Finding::RaiseFail, &cause, case, message);
         }
         Ok(())
     }
@@ -192,13 +188,8 @@ impl Checker<'_> {
                  neither these deletes nor their cascades produce events: remove the clause and \
                  use an upsert"
             );
-            let case = Case::of(table);
-            self.add_case(
-                Level::Silent(Finding::ReplacingConstraint),
-                "replacing constraint",
-                case,
-                message,
-            );
+            let (cause, case) = ("replacing constraint", Case::of(table));
+            self.add_case(Finding::ReplacingConstraint, cause, case, message);
         }
         Ok(())
     }
@@ -241,7 +232,7 @@ impl Checker<'_> {
                          declare the entity on the table"
                     );
                     let case = Case::of(label).part(&table);
-                    self.add_case(Level::Silent(Finding::ViewCascade), "view", case, message);
+                    self.add_case(Finding::ViewCascade, "view", case, message);
                 }
                 None => {}
             }
