@@ -16,7 +16,7 @@ use super::listener::Listener;
 use super::pull::{MAX_LIMIT, Pull, Pulled};
 use super::queue::Queue;
 use super::settled::Settled;
-use super::task::{Settings, TaskHandle};
+use super::task::{Options, Settings, TaskHandle};
 use crate::capture::{AnyEntity, CapturedEntity, Code, TableName};
 use crate::connection::AnyPool;
 use crate::connection::check_driver;
@@ -53,14 +53,6 @@ pub struct LiveFeed<E: OutboxEntity = outbox::Entity> {
     task: Arc<Mutex<Weak<TaskHandle<E::Model>>>>,
     verified: Arc<Mutex<Needs>>,
     settled: Arc<Mutex<Settled>>,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Options {
-    poll_interval: Duration,
-    statement_timeout: Duration,
-    stale_after: Duration,
-    buffer: usize,
 }
 
 impl LiveFeed {
@@ -246,16 +238,11 @@ impl<E: OutboxEntity> LiveFeed<E> {
 
     /// Returns the settings for a task, and adds any invalid options to `problems`.
     fn settings(&self, problems: &mut Vec<String>) -> Settings {
-        let Options {
-            poll_interval,
-            statement_timeout,
-            stale_after,
-            buffer,
-        } = self.options;
+        let (options, buffer) = (self.options, self.options.buffer);
         for (name, value) in [
-            ("poll_interval", poll_interval),
-            ("statement_timeout", statement_timeout),
-            ("stale_after", stale_after),
+            ("poll_interval", options.poll_interval),
+            ("statement_timeout", options.statement_timeout),
+            ("stale_after", options.stale_after),
         ] {
             if value.is_zero() || value > MAX_DURATION {
                 problems.push(format!(
@@ -275,7 +262,7 @@ impl<E: OutboxEntity> LiveFeed<E> {
             problems.extend(error.problems);
         }
         let deadline = Deadline {
-            timeout: statement_timeout,
+            timeout: options.statement_timeout,
             // A feed has no graceful shutdown, so only the timeout applies.
             stopping: watch::channel(false).1,
             timed_out: Arc::default(),
@@ -286,9 +273,7 @@ impl<E: OutboxEntity> LiveFeed<E> {
                 .with_deadline(deadline)
                 .with_verified(Arc::clone(&self.verified)),
             wakeup,
-            poll_interval,
-            stale_after,
-            buffer,
+            options,
         }
     }
 
@@ -323,13 +308,17 @@ impl<E: OutboxEntity> fmt::Debug for LiveFeed<E> {
 ///
 /// Each call of [`topics`](Self::topics) or [`entity`](Self::entity) adds to the selection. The
 /// listener receives the events that match any of them.
+#[derive_where(Debug)]
 #[must_use = "a listener does nothing until it is started"]
 pub struct ListenerBuilder<E: OutboxEntity = outbox::Entity> {
     feed: LiveFeed<E>,
     topics: Option<Vec<String>>,
+    #[derive_where(skip)]
     entities: Vec<&'static AnyEntity>,
+    #[derive_where(skip)]
     pub(super) last_event_id: String,
     /// Whether the listener yields `Current` after the events that it has missed.
+    #[derive_where(skip)]
     pub(super) was_stale: bool,
 }
 
@@ -397,7 +386,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
         let settings = self.feed.settings(&mut problems);
         let filter = self.filter(&mut problems);
         ConfigError::check(problems)?;
-        let queue = Queue::new(filter, settings.buffer);
+        let queue = Queue::new(filter, settings.options.buffer);
         let store = settings.store.clone();
         let task = self.feed.task(settings)?;
         Listener::start(task, store, queue, self.last_event_id, self.was_stale).await
@@ -431,14 +420,5 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
             }
         }
         Filter::new(patterns, &self.entities)
-    }
-}
-
-impl<E: OutboxEntity> fmt::Debug for ListenerBuilder<E> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ListenerBuilder")
-            .field("feed", &self.feed)
-            .field("topics", &self.topics)
-            .finish_non_exhaustive()
     }
 }

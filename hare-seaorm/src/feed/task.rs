@@ -50,7 +50,14 @@ const MAX_RESUME_STATEMENTS: usize = 2;
 pub(super) struct Settings {
     pub(super) store: Store,
     pub(super) wakeup: Option<Arc<dyn OutboxWakeup>>,
+    pub(super) options: Options,
+}
+
+/// The limits and intervals of a feed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Options {
     pub(super) poll_interval: Duration,
+    pub(super) statement_timeout: Duration,
     pub(super) stale_after: Duration,
     pub(super) buffer: usize,
 }
@@ -122,7 +129,7 @@ async fn run<M: OutboxEvent>(
         settings: &settings,
         cursor: None,
         // A larger page would overflow the queue of even the fastest listener.
-        pager: Pager::of_events(settings.buffer, MAX_PAGE_BYTES),
+        pager: Pager::of_events(settings.options.buffer, MAX_PAGE_BYTES),
         queues: Queues(Vec::new()),
         deletions: DeletionWatch::new(),
         horizon_due_at: Instant::now(),
@@ -174,6 +181,7 @@ impl<M: OutboxEvent> Reader<'_, M> {
         signals: &Signals,
         is_stale: &watch::Sender<bool>,
     ) -> ! {
+        let options = self.settings.options;
         let mut waiting = Vec::new();
         let set_stale = |new| is_stale.send_if_modified(|old| std::mem::replace(old, new) != new);
         let mut stale_at = None;
@@ -187,7 +195,7 @@ impl<M: OutboxEvent> Reader<'_, M> {
                 self.deletions.make_due();
                 self.horizon_due_at = started_at;
             }
-            let deadline = *stale_at.get_or_insert(started_at + self.settings.stale_after);
+            let deadline = *stale_at.get_or_insert(started_at + options.stale_after);
             let outcome = {
                 let mut round = pin!(self.round());
                 tokio::select! {
@@ -223,7 +231,7 @@ impl<M: OutboxEvent> Reader<'_, M> {
             tokio::select! {
                 Some(join) = joins.recv() => waiting.push(join),
                 _ = signals.take() => {}
-                () = tokio::time::sleep(self.settings.poll_interval) => {}
+                () = tokio::time::sleep(options.poll_interval) => {}
             }
             tokio::time::sleep_until(started_at + MIN_ROUND_INTERVAL).await;
         }
