@@ -38,16 +38,6 @@ pub(crate) enum BulkOutcome {
     ProbeRequested,
 }
 
-impl From<Retried> for BulkOutcome {
-    fn from(retried: Retried) -> Self {
-        if retried.events == 0 && retried.is_recorded {
-            Self::ProbeRequested
-        } else {
-            Self::Changed(retried.events)
-        }
-    }
-}
-
 /// The selected events of one queue.
 #[derive(Debug)]
 pub(crate) struct QueueSelection {
@@ -139,7 +129,11 @@ impl OutboxAdmin {
         };
         self.outbox.verified_for_action(needs).await?;
         if action == BulkAction::Retry {
-            return Ok(self.retry_queues(state, &queues, description).await?.into());
+            let retried = self.retry_queues(state, &queues, description).await?;
+            return Ok(match retried.events {
+                0 if retried.is_recorded => BulkOutcome::ProbeRequested,
+                events => BulkOutcome::Changed(events),
+            });
         }
         let recorder = match &queues[..] {
             [only] => self.for_queue(only.subscription.as_ref()).outbox,

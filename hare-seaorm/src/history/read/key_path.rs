@@ -248,7 +248,7 @@ pub(super) struct KeyScan<'c> {
     /// `None` if `fetched` has all of the changes.
     scanner: Option<Scanner<'c>>,
     /// The fetched changes that are not returned yet, with the next one at the end.
-    fetched: Vec<Change>,
+    pub(super) fetched: Vec<Change>,
     entity: &'static AnyEntity,
     key_text: String,
     /// The change that moved the row away from the key, if this is an old key.
@@ -269,17 +269,6 @@ impl<'c> KeyScan<'c> {
             key_text: key_text(entity, key.clone())?,
             moved_by: moved_by.cloned(),
         })
-    }
-
-    /// Returns a scan of the old key of `moved_by`, whose `changes` are loaded, oldest first.
-    pub(super) fn of_loaded(
-        entity: &'static AnyEntity,
-        moved_by: &KeyChange,
-        changes: Vec<Change>,
-    ) -> Result<Self, Error> {
-        let mut scan = Self::new(entity, &moved_by.old_key, Some(moved_by), None)?;
-        scan.fetched = changes;
-        Ok(scan)
     }
 
     /// Passes the row's changes under the key to `visit`. The scan must run newest first.

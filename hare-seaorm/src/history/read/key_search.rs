@@ -189,8 +189,8 @@ impl KeySearch<'_> {
                 .into_group_map_by(|change| key_text_from_pk(entity, &change.pk));
             for key_change in &key_changes {
                 let text = Some(key_text(entity, key_change.old_key.clone())?);
-                let loaded = earlier.get(&text).cloned().unwrap_or_default();
-                let mut scan = KeyScan::of_loaded(entity, key_change, loaded)?;
+                let mut scan = KeyScan::new(entity, &key_change.old_key, Some(key_change), None)?;
+                scan.fetched = earlier.get(&text).cloned().unwrap_or_default();
                 scan.walk_back(|change| unvisited.push(change)).await?;
             }
         }
