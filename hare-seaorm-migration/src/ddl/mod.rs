@@ -13,7 +13,7 @@ mod catalog;
 mod existing_table;
 
 use sea_orm_migration::prelude::*;
-use sea_orm_migration::sea_orm::{DbBackend, Statement, StatementBuilder};
+use sea_orm_migration::sea_orm::{DbBackend, StatementBuilder};
 
 /// The schema state that a DDL statement is meant to produce: a table, column or index either
 /// exists or does not.
@@ -121,11 +121,9 @@ impl<'a> TableDdl<'a> {
             return false;
         }
         let sql = "SELECT 1 FROM DUAL WHERE @@innodb_default_row_format <> 'dynamic'";
-        let query = Statement::from_string(DbBackend::MySql, sql);
-        let connection = self.manager.get_connection();
         // Ignore an error of this query, so that the caller returns the more useful error of its
         // `CREATE TABLE`.
-        matches!(connection.query_one_raw(query).await, Ok(Some(_)))
+        self.finds_row(sql, &[]).await.unwrap_or(false)
     }
 
     /// Drops the table if it exists.

@@ -131,24 +131,25 @@ impl OutboxTable {
         lane
     }
 
-    /// Returns the indexes that are the same on every database.
-    fn common_indexes(&self) -> Vec<IndexCreateStatement> {
+    /// Returns all indexes of the table.
+    ///
+    /// Relays claim events through two indexes: `pending` finds due events, and `lane` finds the
+    /// events of one ordering key. As partial indexes, both omit delivered events, so they stay
+    /// small however many delivered events the table keeps.
+    ///
+    /// MariaDB and MySQL have no partial indexes. Instead of a predicate such as
+    /// `WHERE published_at IS NULL`, an index has `published_at` in its key.
+    pub(super) fn indexes(&self, dialect: &Dialect) -> Vec<IndexCreateStatement> {
         let mut indexes = vec![self.index("id", &["id"]).unique().take()];
         if !self.conflict.is_empty() {
             indexes.push(self.idempotency_index());
         }
         indexes.push(self.topic_index());
-        indexes
-    }
-
-    /// Returns all indexes for a database that supports partial indexes.
-    ///
-    /// Relays claim events through two indexes: `pending` finds due events, and `lane` finds the
-    /// events of one ordering key. Both omit delivered events, so they stay small however many
-    /// delivered events the table keeps.
-    pub(super) fn indexes_with_predicates(&self) -> Vec<IndexCreateStatement> {
-        let mut indexes = self.common_indexes();
-        indexes.extend(self.partial_indexes(&[]));
+        if dialect.has_partial_indexes() {
+            indexes.extend(self.partial_indexes(&[]));
+        } else {
+            indexes.extend(self.state_key_indexes(&[]));
+        }
         indexes
     }
 
@@ -169,14 +170,6 @@ impl OutboxTable {
             index("published", &["published_at"], published().is_not_null()),
             index("dead", &["dead_lettered_at"], dead().is_not_null()),
         ]
-    }
-
-    /// Returns all indexes for MariaDB and MySQL, which have no partial indexes. Instead of a
-    /// predicate such as `WHERE published_at IS NULL`, an index has `published_at` in its key.
-    pub(super) fn indexes_without_predicates(&self) -> Vec<IndexCreateStatement> {
-        let mut indexes = self.common_indexes();
-        indexes.extend(self.state_key_indexes(&[]));
-        indexes
     }
 
     /// Returns `pending` and `lane` without predicates, each with the columns `first` in front.

@@ -13,7 +13,7 @@ use sea_orm_migration::prelude::*;
 use sea_orm_migration::sea_orm::DbBackend;
 
 use self::layout::IDEMPOTENCY_KEY;
-use crate::ddl::{Goal, TableDdl};
+use crate::ddl::{Goal, TableDdl, run_on_postgres};
 use crate::dialect::Dialect;
 
 /// Creates and alters the table of a custom outbox in your own migrations.
@@ -184,11 +184,7 @@ impl OutboxTable {
     pub(crate) async fn create_layout(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
         self.validate_for_create(manager.get_database_backend())?;
         let dialect = Dialect::detect(manager).await?;
-        let indexes = if dialect.has_partial_indexes() {
-            self.indexes_with_predicates()
-        } else {
-            self.indexes_without_predicates()
-        };
+        let indexes = self.indexes(&dialect);
         // The application may set its extra columns in every event.
         let extra: Vec<_> = self
             .columns
@@ -361,15 +357,8 @@ impl OutboxTable {
         manager: &SchemaManager<'_>,
         action: &str,
     ) -> Result<(), DbErr> {
-        if manager.get_database_backend() != DbBackend::Postgres {
-            return Ok(());
-        }
         let sql = format!("ALTER TABLE {} {action}", self.ddl(manager).quoted_name());
-        manager
-            .get_connection()
-            .execute_unprepared(&sql)
-            .await
-            .map(drop)
+        run_on_postgres(manager, &sql).await
     }
 
     /// Drops the table, including all of its events.
