@@ -290,10 +290,7 @@ mod template;
 #[doc(alias = "CDC", alias = "change data capture", alias = "redact")]
 #[proc_macro_derive(ChangeCapture, attributes(hare))]
 pub fn derive_change_capture(input: TokenStream) -> TokenStream {
-    match syn::parse(input) {
-        Ok(input) => capture::expand(&input).into(),
-        Err(error) => error.into_compile_error().into(),
-    }
+    capture::expand(&syn::parse_macro_input!(input as syn::DeriveInput)).into()
 }
 
 /// Keeps your `ActiveModelBehavior` hooks on an entity that derives [`ChangeCapture`].
@@ -429,8 +426,5 @@ pub fn outbox_event(arguments: TokenStream, item: TokenStream) -> TokenStream {
 /// If `hare_seaorm` has another name, add `#[hare(crate = "path")]` to the type.
 #[proc_macro_derive(ConnectionWrapper, attributes(hare))]
 pub fn derive_connection_wrapper(input: TokenStream) -> TokenStream {
-    match syn::parse(input) {
-        Ok(input) => connection_wrapper::expand(&input).into(),
-        Err(error) => error.into_compile_error().into(),
-    }
+    connection_wrapper::expand(&syn::parse_macro_input!(input as syn::DeriveInput)).into()
 }
