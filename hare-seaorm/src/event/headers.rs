@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::transaction::TRANSACTION_ID_HEADER;
 use crate::error::Error;
-use crate::json::{to_text, write_string};
+use crate::json::{object_text, to_text, write_string};
 
 /// The most headers of a new event. Stored events can have more.
 const MAX_HEADERS: usize = 10_000;
@@ -91,17 +91,7 @@ impl Headers {
 
     /// Returns the headers as the text of a JSON object.
     pub(crate) fn to_json(&self) -> String {
-        let mut text = String::from("{");
-        for (position, (name, value)) in self.0.iter().enumerate() {
-            if position > 0 {
-                text.push(',');
-            }
-            write_string(&mut text, name);
-            text.push(':');
-            text.push_str(value);
-        }
-        text.push('}');
-        text
+        object_text(self.0.iter())
     }
 }
 

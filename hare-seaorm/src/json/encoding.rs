@@ -9,7 +9,6 @@
 
 use std::cell::Cell;
 use std::fmt;
-use std::fmt::Write as _;
 use std::io;
 use std::sync::Arc;
 
@@ -145,36 +144,32 @@ pub(crate) fn check_depth(text: &str, limit: usize) -> Result<(), EncodeError> {
     Ok(())
 }
 
-/// Appends `text` as a JSON string literal, with the same escapes as serde_json. Non-ASCII
-/// characters are not escaped.
+/// Appends `text` as a JSON string literal. Non-ASCII characters are not escaped.
 pub(crate) fn write_string(out: &mut String, text: &str) {
     out.reserve(text.len() + 2);
-    out.push('"');
-    let mut uncopied_start = 0;
-    for (position, byte) in text.bytes().enumerate() {
-        let short_escape = match byte {
-            b'"' => Some("\\\""),
-            b'\\' => Some("\\\\"),
-            b'\n' => Some("\\n"),
-            b'\r' => Some("\\r"),
-            b'\t' => Some("\\t"),
-            0x08 => Some("\\b"),
-            0x0c => Some("\\f"),
-            0..0x20 => None,
-            _ => continue,
-        };
-        // Only ASCII bytes are escaped, so both ends of the slice are character boundaries.
-        out.push_str(&text[uncopied_start..position]);
-        if let Some(escape) = short_escape {
-            out.push_str(escape);
-        } else {
-            // Writing to a `String` cannot fail.
-            let _ = write!(out, "\\u{byte:04x}");
+    // This cannot fail: serde_json splits a string only at ASCII characters.
+    let _ = serde_json::to_writer(StringWriter(out), text);
+}
+
+/// Appends `names` as a JSON array of strings.
+pub(crate) fn write_list(out: &mut String, names: &[&str]) {
+    // This cannot fail, as in `write_string`.
+    let _ = serde_json::to_writer(StringWriter(out), names);
+}
+
+/// Returns the JSON object with these `members`, each of which is a name and a JSON text.
+pub(crate) fn object_text(
+    members: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+) -> String {
+    let mut text = String::from("{");
+    for (position, (name, json)) in members.into_iter().enumerate() {
+        if position > 0 {
+            text.push(',');
         }
-        uncopied_start = position + 1;
+        write_string(&mut text, name.as_ref());
+        text.extend([":", json.as_ref()]);
     }
-    out.push_str(&text[uncopied_start..]);
-    out.push('"');
+    text + "}"
 }
 
 /// The reason why serialisation failed.

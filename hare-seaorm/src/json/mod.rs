@@ -40,7 +40,8 @@ pub(crate) use column::{has_time_of_day, nanosecond_time, write_document, write_
 #[cfg(feature = "postgres-vector")]
 pub(crate) use deserialize::vector_value;
 pub(crate) use deserialize::{COLUMN_ERROR_PREFIX, column_value};
-pub(crate) use encoding::{EncodeError, MAX_JSON_DEPTH, check_depth, to_text, write_string};
+pub(crate) use encoding::{EncodeError, MAX_JSON_DEPTH, check_depth, to_text};
+pub(crate) use encoding::{object_text, write_list, write_string};
 pub(crate) use mysql::mysql_json_object;
 pub(crate) use object::OrderedObject;
 pub(crate) use scan::{Token, contains_nul, tokens};

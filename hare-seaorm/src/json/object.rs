@@ -5,7 +5,7 @@ use std::fmt;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::encoding::write_string;
+use super::encoding::object_text;
 
 /// The keys of a JSON object and the text of their values, in their original order.
 #[derive(Debug, Default)]
@@ -44,15 +44,7 @@ impl OrderedObject {
     }
 
     pub(crate) fn to_json(&self) -> String {
-        let mut json = String::from("{");
-        for (index, (key, value)) in self.0.iter().enumerate() {
-            if index > 0 {
-                json.push(',');
-            }
-            write_string(&mut json, key);
-            json.extend([":", value]);
-        }
-        json + "}"
+        object_text(self.0.iter().map(|(key, value)| (key, value)))
     }
 }
 

@@ -9,7 +9,7 @@ use sea_orm::prelude::DateTimeUtc;
 use super::exact::{EXACT, write_exact};
 use crate::capture::data::{Column, Payload, Row, RowChange};
 use crate::error::Error;
-use crate::json::{EncodeError, write_document, write_string, write_value};
+use crate::json::{EncodeError, write_document, write_list, write_string, write_value};
 use crate::store::history::ERASED_FIELDS;
 
 /// The built-in keys of an envelope. An extension cannot use these names in any payload mode.
@@ -133,18 +133,6 @@ fn write_column(out: &mut String, row: &Row, column: &Column) -> Result<(), Erro
     } else {
         write_field_value(out, column.field, &row.get(column))
     }
-}
-
-/// Appends `names` as a JSON array of strings.
-pub(crate) fn write_list(out: &mut String, names: &[&str]) {
-    out.push('[');
-    for (index, name) in names.iter().enumerate() {
-        if index > 0 {
-            out.push(',');
-        }
-        write_string(out, name);
-    }
-    out.push(']');
 }
 
 /// Appends `value` as JSON. `field` is only used in the error.

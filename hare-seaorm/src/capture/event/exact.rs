@@ -16,7 +16,7 @@ use sea_orm::Value;
 
 use crate::capture::data::{Column, Row};
 use crate::error::Error;
-use crate::json::{has_time_of_day, nanosecond_time, write_string};
+use crate::json::{has_time_of_day, nanosecond_time, object_text};
 
 /// The name of the envelope key.
 pub(crate) const EXACT: &str = "hare_exact";
@@ -49,17 +49,12 @@ pub(super) fn write_exact(
 /// # Errors
 /// Returns [`Error::Validation`], naming the column, if a value cannot be encoded as JSON.
 pub(crate) fn exact_values(row: &Row) -> Result<Option<String>, Error> {
-    let mut text = String::new();
+    let mut members = Vec::new();
     let columns = row.entity.image_columns();
     for column in columns.filter(|column| column.json_with.is_none()) {
-        if let Some(value) = exact_value(row, column)? {
-            text.push(if text.is_empty() { '{' } else { ',' });
-            write_string(&mut text, column.field);
-            text.push(':');
-            text.push_str(&value);
-        }
+        members.extend(exact_value(row, column)?.map(|value| (column.field, value)));
     }
-    Ok((!text.is_empty()).then(|| text + "}"))
+    Ok((!members.is_empty()).then(|| object_text(members)))
 }
 
 /// Returns the column's exact value as JSON, or `None` if the image already represents it exactly.

@@ -21,10 +21,11 @@ use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, outbox_columns};
 use crate::capture::data::{AnyEntity, Column, EnvelopeForm, Operation, Payload};
 use crate::capture::event::cloud_events::{source_of, type_of};
-use crate::capture::event::envelope::{PREVIOUS_PK, write_list};
+use crate::capture::event::envelope::PREVIOUS_PK;
 use crate::capture::event::exact::EXACT;
 use crate::capture::event::routing::ROW_KEY;
 use crate::capture::sql::quoted;
+use crate::json::write_list;
 
 /// Describes the events that a write emits for one operation.
 pub(super) struct EventSpec {
