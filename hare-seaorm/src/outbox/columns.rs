@@ -9,6 +9,7 @@ use super::entity;
 use super::validation::NUL_REASON;
 use crate::error::Error;
 use crate::event::OutboxEntity;
+use crate::sql::as_integer;
 use crate::store::write::insert::ExtraValue;
 
 /// The reason in the validation error for a built-in column that users cannot set in any way.
@@ -119,9 +120,6 @@ fn null_of<E: OutboxEntity>(column: E::Column) -> Option<Value> {
 /// A null integer converts to the null of every integer type. The result is empty if `value` is not
 /// an integer.
 fn in_all_integer_types(value: &Value) -> Vec<Value> {
-    fn widen(integer: Option<impl Into<i128>>) -> Option<i128> {
-        integer.map(Into::into)
-    }
     /// Returns `None` if the integer is out of range for `T`.
     fn narrow<T: TryFrom<i128>>(integer: Option<i128>) -> Option<Value>
     where
@@ -130,16 +128,8 @@ fn in_all_integer_types(value: &Value) -> Vec<Value> {
         let narrowed = integer.map(T::try_from).transpose().ok()?;
         Some(narrowed.into())
     }
-    let integer = match *value {
-        Value::TinyInt(integer) => widen(integer),
-        Value::SmallInt(integer) => widen(integer),
-        Value::Int(integer) => widen(integer),
-        Value::BigInt(integer) => widen(integer),
-        Value::TinyUnsigned(integer) => widen(integer),
-        Value::SmallUnsigned(integer) => widen(integer),
-        Value::Unsigned(integer) => widen(integer),
-        Value::BigUnsigned(integer) => widen(integer),
-        _ => return Vec::new(),
+    let Some(integer) = as_integer(value) else {
+        return Vec::new();
     };
     let conversions = [
         narrow::<i8>,

@@ -7,7 +7,9 @@
 mod fragment;
 mod token_cursor;
 mod tokens;
+mod value;
 
 pub(crate) use fragment::{Fragment, PARAMETER_MARKER, is_select, starts_with_keyword};
 pub(crate) use token_cursor::{QualifiedName, TokenCursor};
 pub(crate) use tokens::{Token, Tokenizer};
+pub(crate) use value::as_integer;

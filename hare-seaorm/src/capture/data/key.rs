@@ -14,6 +14,7 @@ use sea_orm::sea_query::{Expr, ValueTuple};
 
 use super::column::Column;
 use super::stored_form::StoredForm;
+use crate::sql::as_integer;
 
 /// The values of a primary key, in column order.
 ///
@@ -99,17 +100,7 @@ pub(crate) fn is_stored_as_bound(value: &Value) -> bool {
 
 /// Returns true for a value of any integer type, including its NULL.
 pub(crate) fn is_integer(value: &Value) -> bool {
-    matches!(
-        value,
-        Value::TinyInt(_)
-            | Value::SmallInt(_)
-            | Value::Int(_)
-            | Value::BigInt(_)
-            | Value::TinyUnsigned(_)
-            | Value::SmallUnsigned(_)
-            | Value::Unsigned(_)
-            | Value::BigUnsigned(_)
-    )
+    as_integer(value).is_some()
 }
 
 /// Converts a key's values to the `ValueTuple` variant that SeaORM expects for a key of that

@@ -13,7 +13,7 @@ use crate::capture::data::{AnyEntity, Column, Key};
 use crate::capture::sql::InsertParts;
 use crate::connection::Conn;
 use crate::error::Error;
-use crate::sql::Fragment;
+use crate::sql::{Fragment, as_integer};
 
 /// What the server does with a key of 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,15 +94,5 @@ async fn replaces_zero(conn: Conn<'_>, entity: &AnyEntity, column: &Column) -> R
 }
 
 fn is_zero(value: &Value) -> bool {
-    matches!(
-        value,
-        Value::TinyInt(Some(0))
-            | Value::SmallInt(Some(0))
-            | Value::Int(Some(0))
-            | Value::BigInt(Some(0))
-            | Value::TinyUnsigned(Some(0))
-            | Value::SmallUnsigned(Some(0))
-            | Value::Unsigned(Some(0))
-            | Value::BigUnsigned(Some(0))
-    )
+    as_integer(value) == Some(Some(0))
 }
