@@ -89,18 +89,6 @@ impl Column {
         returning::named(expr, |expr| self.cast_for_select(expr), self.name, backend)
     }
 
-    /// Returns the column as SeaORM writes it in a `RETURNING` list, without an alias.
-    pub(crate) fn unnamed_returning_expr(&self, backend: DbBackend) -> Expr {
-        self.cast_for_select(self.typed.returning_expr(backend))
-    }
-
-    /// Returns the column for a `RETURNING` list, with a cast only if it is an enum. A custom
-    /// `select_as` cast is not applied.
-    pub(crate) fn returning_enum_expr(&self, backend: DbBackend) -> Expr {
-        self.typed
-            .select_enum_as(self.typed.returning_expr(backend))
-    }
-
     /// Returns `value` as an expression, with any cast that is needed to store it in the column.
     pub(crate) fn value_expr(&self, value: Value) -> Expr {
         self.typed.save_as(Expr::val(value))

@@ -359,7 +359,7 @@ fn into_additions<O: OutboxEntity>(
     Box::pin(async move {
         let extensions = extensions.await?.into_iter();
         Ok(extensions
-            .map(|extension| extension.map(Into::into))
+            .map(|extension| extension.map(|it| it.additions))
             .collect())
     })
 }

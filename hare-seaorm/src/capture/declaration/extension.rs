@@ -59,14 +59,8 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 #[doc(alias = "enrich", alias = "metadata")]
 #[must_use = "an extension has no effect unless you return it"]
 pub struct Extension<O = Outbox> {
-    additions: Additions,
+    pub(super) additions: Additions,
     outbox: PhantomData<fn() -> O>,
-}
-
-impl<O> From<Extension<O>> for Additions {
-    fn from(extension: Extension<O>) -> Self {
-        extension.additions
-    }
 }
 
 impl<O> std::fmt::Debug for Extension<O> {

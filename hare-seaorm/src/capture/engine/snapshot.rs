@@ -18,7 +18,7 @@ use sea_orm::{Condition, DbBackend, DbErr};
 use super::checkpoint::Checkpoint;
 use super::emit::{build_events, emit};
 use super::find::keys::order_by_key;
-use super::find::mysql::Index;
+use super::find::mysql::{Index, query_preferring_index};
 use super::find::{LockFor, Reader, RowOrKey, select_for_update, shards};
 use super::retry::retry_deadlocks;
 use super::write::ResultMode;
@@ -153,10 +153,6 @@ async fn lock_rows(
 
     // Force the primary key index on MySQL, which would otherwise scan a small table and lock all
     // of its rows. A view has no index, and gets the plain SELECT.
-    if conn.backend() == DbBackend::MySql
-        && let Some(rows) = reader.select_by_index(&select, Index::PRIMARY).await?
-    {
-        return Ok(rows);
-    }
-    reader.select(&select).await
+    let index = (conn.backend() == DbBackend::MySql).then_some(Index::PRIMARY.name);
+    reader.read_all(&query_preferring_index(conn, &select, index).await?)
 }

@@ -60,14 +60,14 @@ pub(crate) fn select_all_rows(select: &mut SelectStatement, backend: DbBackend) 
 }
 
 /// Runs `select` with `FORCE INDEX`. Returns `None` if there is no such index, as on a view.
-pub(crate) async fn query_by_index(
+async fn query_by_index(
     conn: Conn<'_>,
     select: &SelectStatement,
-    index: Index<'_>,
+    index: &str,
 ) -> Result<Option<Vec<QueryResult>>, DbErr> {
     let mut select = select.clone();
     select_all_rows(&mut select, DbBackend::MySql);
-    select.force_index(index.name.to_owned(), IndexHintScope::All);
+    select.force_index(index.to_owned(), IndexHintScope::All);
     match conn.query_all(&select).await {
         Err(error) if is_unknown_index(&error) => Ok(None),
         result => result.map(Some),
@@ -81,7 +81,7 @@ pub(crate) async fn query_preferring_index(
     index: Option<&str>,
 ) -> Result<Vec<QueryResult>, DbErr> {
     if let Some(name) = index
-        && let Some(rows) = query_by_index(conn, select, Index { name, columns: &[] }).await?
+        && let Some(rows) = query_by_index(conn, select, name).await?
     {
         return Ok(rows);
     }
@@ -126,16 +126,6 @@ pub(crate) async fn query_locked_rows(
 }
 
 impl Reader<'_> {
-    /// Decodes the result of [`query_by_index`].
-    pub(crate) async fn select_by_index(
-        &self,
-        select: &SelectStatement,
-        index: Index<'_>,
-    ) -> Result<Option<Vec<RowOrKey>>, DbErr> {
-        let rows = query_by_index(self.conn, select, index).await?;
-        rows.map(|rows| self.read_all(&rows)).transpose()
-    }
-
     /// Reads the rows that have one of `keys` in `index`, with a shared lock on only these rows.
     ///
     /// `condition` builds the condition that matches a subslice of `keys`, which it should pad.
@@ -165,10 +155,10 @@ impl Reader<'_> {
             let length = values_per_list(DbBackend::MySql, columns).min(remaining.len());
             let mut select = select_keys(&remaining[..length]);
             order_by_key(entity, &mut select);
-            let Some(rows) = self.select_by_index(&select, index).await? else {
+            let Some(rows) = query_by_index(conn, &select, index.name).await? else {
                 break;
             };
-            found.extend(rows);
+            found.extend(self.read_all(&rows)?);
             remaining = &remaining[length..];
         }
 

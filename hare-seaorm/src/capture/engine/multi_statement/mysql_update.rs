@@ -5,12 +5,12 @@
 //! nothing, because the row may have been set to its own values.
 
 use itertools::Itertools;
+use sea_orm::DbErr;
 use sea_orm::sea_query::Expr;
-use sea_orm::{ConnectionTrait, DbErr};
 
 use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::find::keys::{keys_per_list, matches_unqualified};
-use crate::capture::engine::find::mysql::{Index, query_by_index, select_all_rows};
+use crate::capture::engine::find::mysql::{Index, query_preferring_index, select_all_rows};
 use crate::capture::engine::find::{DIGEST_ALIAS, LockedRows, Reader, Spool, Target, sort_like};
 use crate::capture::engine::write::Write;
 use crate::connection::backticked;
@@ -49,10 +49,7 @@ pub(super) async fn read_if_changed(
             .cond_where(matches_unqualified(conn.backend(), entity, &keys))
             .lock_shared();
         select_all_rows(&mut select, conn.backend());
-        let results = match query_by_index(conn, &select, Index::PRIMARY).await? {
-            Some(results) => results,
-            None => conn.query_all(&select).await?,
-        };
+        let results = query_preferring_index(conn, &select, Some(Index::PRIMARY.name)).await?;
         for row in &results {
             if locked.digests.contains(&row.try_get("", DIGEST_ALIAS)?) {
                 return Ok(None);

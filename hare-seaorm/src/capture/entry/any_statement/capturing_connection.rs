@@ -171,8 +171,9 @@ impl<'a> CapturingConnection<'a> {
 /// therefore receive values that it did not request.
 fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Result<(), Error> {
     let requested = write.returning.as_str().trim_end();
-    let with_enum_cast = |column: &Column| column.returning_enum_expr(backend);
-    let with_all_casts = |column: &Column| column.unnamed_returning_expr(backend);
+    let returned = |column: &Column| column.typed.returning_expr(backend);
+    let with_enum_cast = |column: &Column| column.typed.select_enum_as(returned(column));
+    let with_all_casts = |column: &Column| column.cast_for_select(returned(column));
     let supported = [
         // All columns.
         Query::returning().exprs(entity.columns_to_read(true).map(with_all_casts)),
