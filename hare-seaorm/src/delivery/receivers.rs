@@ -26,19 +26,14 @@ pub(crate) type DestinationFn = Arc<dyn Fn(&str) -> Option<u64> + Send + Sync>;
 /// [`TopicRouter`](super::TopicRouter).
 #[derive(Debug, Clone)]
 pub struct Receivers {
-    entries: Vec<Entry>,
-}
-
-#[derive(Debug, Clone)]
-struct Entry {
-    spec: ReceiverSpec,
-    name_source: NameSource,
+    specs: Vec<ReceiverSpec>,
 }
 
 /// The origin of a receiver's name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum NameSource {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum NameSource {
     /// The receiver is unnamed. A router replaces its default name with that of the route.
+    #[default]
     Default,
     /// The name is that of a route. An outer router puts the name of its own route in front.
     Route,
@@ -51,6 +46,7 @@ enum NameSource {
 #[derive(Clone, Default)]
 pub(crate) struct ReceiverSpec {
     pub(crate) name: String,
+    pub(super) name_source: NameSource,
     /// A topic must pass all of these filters. Empty for every topic.
     pub(crate) routes: Vec<Arc<RouteFilter>>,
     pub(crate) concurrency: Option<usize>,
@@ -75,39 +71,36 @@ impl ReceiverSpec {
     pub(crate) fn receives(&self, topic: &str) -> bool {
         self.routes.iter().all(|route| route.includes(topic))
     }
+
+    fn is_explicit(&self) -> bool {
+        matches!(self.name_source, NameSource::Explicit { .. })
+    }
 }
 
 impl Default for Receivers {
     fn default() -> Self {
-        let entries = vec![Entry {
-            spec: ReceiverSpec::named(DEFAULT_NAME),
-            name_source: NameSource::Default,
-        }];
-        Self { entries }
+        let specs = vec![ReceiverSpec::named(DEFAULT_NAME)];
+        Self { specs }
     }
 }
 
 impl Receivers {
     /// Describes the `Receiver` at the memory address `address`.
-    pub(super) fn explicit(spec: ReceiverSpec, address: usize) -> Self {
-        let name_source = NameSource::Explicit { address };
-        Self {
-            entries: vec![Entry { spec, name_source }],
-        }
+    pub(super) fn explicit(mut spec: ReceiverSpec, address: usize) -> Self {
+        spec.name_source = NameSource::Explicit { address };
+        Self { specs: vec![spec] }
     }
 
     /// Makes all receivers send individually, if `condition` is true.
     pub(super) fn individually_if(mut self, condition: bool) -> Self {
-        for entry in &mut self.entries {
-            entry.spec.sends_individually |= condition;
+        for spec in &mut self.specs {
+            spec.sends_individually |= condition;
         }
         self
     }
 
     pub(super) fn all_send_individually(&self) -> bool {
-        self.entries
-            .iter()
-            .all(|entry| entry.spec.sends_individually)
+        self.specs.iter().all(|spec| spec.sends_individually)
     }
 
     /// Places these receivers behind a router's route, which is named `route_name` and selects
@@ -119,11 +112,11 @@ impl Receivers {
         destination_of: &DestinationFn,
     ) -> Self {
         let filter = Arc::new(filter);
-        for Entry { spec, name_source } in &mut self.entries {
-            match *name_source {
+        for spec in &mut self.specs {
+            match spec.name_source {
                 NameSource::Default => {
                     spec.name = route_name.to_owned();
-                    *name_source = NameSource::Route;
+                    spec.name_source = NameSource::Route;
                 }
                 NameSource::Route => spec.name = format!("{route_name}/{}", spec.name),
                 NameSource::Explicit { .. } => {}
@@ -140,30 +133,28 @@ impl Receivers {
     /// Combines the receivers of a router's routes. A `Receiver` that several nested routers share
     /// becomes one receiver with the topics of all its routes.
     pub(super) fn combined(routes: impl IntoIterator<Item = Self>) -> Self {
-        let mut entries: Vec<Entry> = Vec::new();
-        for entry in routes.into_iter().flat_map(|receivers| receivers.entries) {
-            let is_same = |other: &Entry| {
-                other.name_source == entry.name_source && other.spec.name == entry.spec.name
+        let mut specs: Vec<ReceiverSpec> = Vec::new();
+        for spec in routes.into_iter().flat_map(|receivers| receivers.specs) {
+            let is_same = |other: &ReceiverSpec| {
+                other.name_source == spec.name_source && other.name == spec.name
             };
-            if entry.is_explicit()
-                && let Some(index) = entries.iter().position(is_same)
+            if spec.is_explicit()
+                && let Some(index) = specs.iter().position(is_same)
             {
-                let routes = &mut entries[index].spec.routes;
-                let paths = vec![std::mem::take(routes), entry.spec.routes];
+                let routes = &mut specs[index].routes;
+                let paths = vec![std::mem::take(routes), spec.routes];
                 routes.push(Arc::new(RouteFilter::AnyPath(paths)));
             } else {
-                entries.push(entry);
+                specs.push(spec);
             }
         }
-        Self { entries }
+        Self { specs }
     }
 
     /// Returns the name of each `Receiver`. A name occurs twice if two of them use it.
     pub(super) fn explicit_names(&self) -> impl Iterator<Item = &str> {
-        self.entries
-            .iter()
-            .filter(|entry| entry.is_explicit())
-            .map(|entry| entry.spec.name.as_str())
+        let explicit = self.specs.iter().filter(|spec| spec.is_explicit());
+        explicit.map(|spec| spec.name.as_str())
     }
 
     /// Returns the receivers, of which there is at least one, with unique names.
@@ -172,11 +163,8 @@ impl Receivers {
     /// assigned first, because rate limits are shared by name.
     pub(crate) fn resolve(mut self) -> Vec<ReceiverSpec> {
         let mut used_names = HashSet::new();
-        let explicit_first = self
-            .entries
-            .iter_mut()
-            .sorted_by_key(|entry| !entry.is_explicit());
-        for Entry { spec, .. } in explicit_first {
+        let explicit_first = self.specs.iter_mut().sorted_by_key(|it| !it.is_explicit());
+        for spec in explicit_first {
             let name = spec.name.clone();
             let mut number = 1_usize;
             while !used_names.insert(spec.name.clone()) {
@@ -184,13 +172,7 @@ impl Receivers {
                 spec.name = format!("{name}#{number}");
             }
         }
-        self.entries.into_iter().map(|entry| entry.spec).collect()
-    }
-}
-
-impl Entry {
-    fn is_explicit(&self) -> bool {
-        matches!(self.name_source, NameSource::Explicit { .. })
+        self.specs
     }
 }
 

@@ -138,9 +138,7 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
     /// [`skip_labels`](Self::skip_labels) lists it.
     #[must_use]
     pub fn skip_other_events(mut self) -> Self {
-        if let Some(changes) = self.inner.changes_mut() {
-            changes.skips_other_events = true;
-        }
+        self.inner.skip_other_events();
         self
     }
 

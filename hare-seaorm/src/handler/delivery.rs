@@ -11,16 +11,15 @@ use super::change_filter::ChangeFilter;
 use super::dead_letters::{DeadLetterAccess, Failure};
 use super::upcast::{Upcast, Upcasts};
 use crate::context::{ContextHeaders, with_context};
-use crate::delivery::{DeliveryError, OutboxDelivery, Receipt};
+use crate::delivery::{DeliveryError, DeliveryResult, OutboxDelivery, Receipt};
 use crate::error::ConfigError;
 use crate::forward::forward_async;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
 
 /// Decodes an event and calls the handler. With a [`Failure`], the event is its dead letter.
-type Call<M> = dyn Fn(M, Option<&Failure>, Arc<Upcasts>) -> BoxFuture<'static, Result<Receipt, DeliveryError>>
-    + Send
-    + Sync;
+type Call<M> =
+    dyn Fn(M, Option<&Failure>, Arc<Upcasts>) -> BoxFuture<'static, DeliveryResult> + Send + Sync;
 
 /// The events that a handler takes. It is public only because a sealed trait names it.
 #[derive(Debug, Clone)]
@@ -111,7 +110,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     }
 
     /// Calls the handler, unless it skips `event`.
-    fn handle<'a>(&'a self, event: &'a M) -> BoxFuture<'a, Result<Receipt, DeliveryError>> {
+    fn handle<'a>(&'a self, event: &'a M) -> BoxFuture<'a, DeliveryResult> {
         Box::pin(async move {
             if let Some(dead_letters) = &self.dead_letters {
                 return self.handle_failure(dead_letters, event).boxed().await;
@@ -124,11 +123,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     }
 
     /// Calls the handler with the dead letter of the failure event `event`, unless it skips that.
-    async fn handle_failure(
-        &self,
-        dead_letters: &DeadLetterAccess,
-        event: &M,
-    ) -> Result<Receipt, DeliveryError> {
+    async fn handle_failure(&self, dead_letters: &DeadLetterAccess, event: &M) -> DeliveryResult {
         let loaded = dead_letters.load(event, self.discards_dead_letters).await?;
         let (dead_letter, failure) = match loaded {
             Some(found) if self.accepts(&found.0)? => found,
@@ -151,7 +146,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
 
 impl<M: OutboxEvent> OutboxDelivery<M> for HandlerDelivery<M> {
     forward_async! {
-        fn deliver<'e>(&self, event: &'e M) -> Result<Receipt, DeliveryError> {
+        fn deliver<'e>(&self, event: &'e M) -> DeliveryResult {
             self.handle(event)
         }
     }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::timeout::wait_for;
 use super::{event, to_json_text};
 use crate::delivery::{
-    BatchLimits, DeliveryError, HeaderNames, OutboxDelivery, REPLAY_ID_HEADER, Receipt, Sender,
+    BatchLimits, DeliveryResult, HeaderNames, OutboxDelivery, REPLAY_ID_HEADER, Sender,
 };
 use crate::json::JsonText;
 use crate::outbox;
@@ -145,10 +145,7 @@ async fn send(tested: &impl TestedDelivery, event: &outbox::Model) {
 }
 
 /// Delivers `events` as one batch and returns the results, asserting that there is one per event.
-async fn send_batch(
-    tested: &impl TestedDelivery,
-    events: &[outbox::Model],
-) -> Vec<Result<Receipt, DeliveryError>> {
+async fn send_batch(tested: &impl TestedDelivery, events: &[outbox::Model]) -> Vec<DeliveryResult> {
     let limits = BatchLimits::new(10, Duration::from_secs(30));
     let results = wait_for(
         "`deliver_batch` to return",

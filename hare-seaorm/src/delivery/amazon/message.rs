@@ -56,21 +56,13 @@ impl Message {
         Ok(Self {
             body: escape_json(event.payload().as_str()),
             attributes: to_attributes(headers, optional, &names.name("headers")),
-            fifo: is_fifo.then(|| FifoIds::from_event(event)),
+            fifo: is_fifo.then(|| FifoIds {
+                group_id: event
+                    .ordering_key()
+                    .map_or_else(|| event.id().to_string(), group_id),
+                deduplication_id: deduplication_id(event),
+            }),
         })
-    }
-}
-
-impl FifoIds {
-    /// Returns the ids for `event`. An event without an ordering key uses its event id as the group
-    /// id, so it is ordered with no other event.
-    fn from_event<M: OutboxEvent>(event: &M) -> Self {
-        Self {
-            group_id: event
-                .ordering_key()
-                .map_or_else(|| event.id().to_string(), group_id),
-            deduplication_id: deduplication_id(event),
-        }
     }
 }
 

@@ -25,7 +25,7 @@ use super::batch::fail_all;
 use super::destination::{Destinations, without_operation};
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
-use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt, deliver_one};
+use super::{BatchLimits, DeliveryError, DeliveryResult, OutboxDelivery, deliver_one};
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -351,15 +351,11 @@ impl KafkaDelivery {
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         deliver_one(self, event).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         let indexes: Vec<usize> = events
             .iter()
             .positions(|event| limits.may_start(event))

@@ -27,7 +27,7 @@ pub use reqwest::{ClientBuilder, Url};
 
 use super::header_filter::HeaderFilter;
 use super::one_by_one::deliver_one_by_one;
-use super::{BatchLimits, DeliveryError, OutboxDelivery, Receipt};
+use super::{BatchLimits, DeliveryError, DeliveryResult, OutboxDelivery};
 use crate::error::ConfigError;
 use crate::outbox::{self, OutboxEvent};
 use client::{ClientCustomizer, Clients, Resolution};
@@ -420,15 +420,11 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
 
 #[async_trait::async_trait]
 impl<M: OutboxEvent> OutboxDelivery<M> for WebhookDelivery<M> {
-    async fn deliver(&self, event: &M) -> Result<Receipt, DeliveryError> {
+    async fn deliver(&self, event: &M) -> DeliveryResult {
         self.deliver_event(event, None).await
     }
 
-    async fn deliver_batch(
-        &self,
-        events: &[M],
-        limits: BatchLimits,
-    ) -> Vec<Result<Receipt, DeliveryError>> {
+    async fn deliver_batch(&self, events: &[M], limits: BatchLimits) -> Vec<DeliveryResult> {
         // The relay's next batch waits until every clone of the permit is dropped, and this copy of
         // the limits lives until the last response.
         let mut event_limits = limits.clone();
