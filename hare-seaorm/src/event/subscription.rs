@@ -190,10 +190,7 @@ impl StoredSubscription {
     pub(crate) fn topic_filter(&self) -> TopicFilter {
         let aliases = self.failure_aliases.concat().into_iter();
         let patterns = self.topics.iter().cloned();
-        TopicFilter {
-            included: Some(patterns.chain(aliases.map(TopicPattern::Name)).collect()),
-            ..TopicFilter::default()
-        }
+        TopicFilter::including(patterns.chain(aliases.map(TopicPattern::Name)).collect())
     }
 
     /// Returns the topic patterns as text.

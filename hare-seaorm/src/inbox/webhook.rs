@@ -306,11 +306,7 @@ impl WebhookVerifier {
             .keys
             .iter()
             .fold(false, |found, key| found | verifies(key));
-        if is_signed {
-            Ok(())
-        } else {
-            Err(WebhookError::WrongSignature)
-        }
+        is_signed.ok_or(WebhookError::WrongSignature)
     }
 
     /// Checks that `timestamp`, a Unix time in seconds, is within the tolerance of `now`.

@@ -48,7 +48,7 @@ impl<'a> SessionGuard<'a> {
                 return request.send(session.inner()).await;
             }
             let backend = self.get_database_backend();
-            let sql = request.sql();
+            let sql = request.sql_mut();
             let uses = LastResultUse::of(sql, backend);
             self.check_last_result(uses).await?;
             let savepoint_sql = session.take_savepoint_sql();
@@ -56,8 +56,8 @@ impl<'a> SessionGuard<'a> {
                 session.facts.reset_unless_kept_by(sql);
             }
             let effect = Effect::begin(&session.last_result, sql, uses, backend);
-            if let Some(sql) = savepoint_sql {
-                request.sql_mut().insert_str(0, &sql);
+            if let Some(savepoint_sql) = savepoint_sql {
+                sql.insert_str(0, &savepoint_sql);
             }
             let response = self.send(request).await?;
             effect.finish(&response);

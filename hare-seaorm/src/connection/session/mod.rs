@@ -324,13 +324,13 @@ impl Session {
     ///
     /// If a generic write is suspended, a statement that may write is added to its count of writes.
     /// The after-hook uses that count to detect concurrent writes.
-    async fn lock_and_run(&self, request: Request) -> Result<Response, DbErr> {
+    async fn lock_and_run(&self, mut request: Request) -> Result<Response, DbErr> {
         let guard = if attribution::is_library() {
             self.lock_for_library().await?
         } else {
             self.lock().await?
         };
-        if !starts_with_keyword(request.sql(), "select") {
+        if !starts_with_keyword(request.sql_mut(), "select") {
             if let Some(write) = self.state.suspended_write.lock().as_mut() {
                 write.write_statements += 1;
             }

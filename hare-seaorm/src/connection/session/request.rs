@@ -19,15 +19,6 @@ pub(super) struct Response {
 }
 
 impl Request {
-    pub(super) fn sql(&self) -> &str {
-        match self {
-            Self::Execute(statement) | Self::QueryOne(statement) | Self::QueryAll(statement) => {
-                &statement.sql
-            }
-            Self::ExecuteUnprepared(sql) => sql,
-        }
-    }
-
     pub(super) fn sql_mut(&mut self) -> &mut String {
         match self {
             Self::Execute(statement) | Self::QueryOne(statement) | Self::QueryAll(statement) => {

@@ -228,7 +228,7 @@ impl OutboxWakeup for ListenNotifyWakeup {
             };
             let notification = received
                 .map_err(WakeupError::new)?
-                .ok_or_else(connection_closed_error)?;
+                .ok_or_else(|| WakeupError::new("the listener connection was closed"))?;
             match notification.payload() {
                 "" => signals.merge(&[]),
                 topic => signals.merge(&[topic.to_owned()]),
@@ -358,10 +358,6 @@ async fn has_dedicated_session(
 
 fn timeout_message() -> String {
     "the listener connection stopped responding".to_owned()
-}
-
-fn connection_closed_error() -> WakeupError {
-    WakeupError::new("the listener connection was closed")
 }
 
 fn transaction_pooler_error() -> WakeupError {
