@@ -57,6 +57,8 @@ impl Message {
             body: escape_json(event.payload().as_str()),
             attributes: to_attributes(headers, optional, &names.name("headers")),
             fifo: is_fifo.then(|| FifoIds {
+                // An event without an ordering key uses its event id as the group id, so it is
+                // ordered with no other event.
                 group_id: event
                     .ordering_key()
                     .map_or_else(|| event.id().to_string(), group_id),

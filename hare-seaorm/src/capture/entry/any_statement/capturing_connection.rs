@@ -172,6 +172,7 @@ impl<'a> CapturingConnection<'a> {
 fn check_returning(entity: &AnyEntity, write: &Write, backend: DbBackend) -> Result<(), Error> {
     let requested = write.returning.as_str().trim_end();
     let returned = |column: &Column| column.typed.returning_expr(backend);
+    // A custom `select_as` cast is not applied.
     let with_enum_cast = |column: &Column| column.typed.select_enum_as(returned(column));
     let with_all_casts = |column: &Column| column.cast_for_select(returned(column));
     let supported = [
