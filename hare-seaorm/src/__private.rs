@@ -34,6 +34,7 @@ pub use crate::store::sql::conventions::last_error::is_deferral;
 pub use crate::store::sql::conventions::last_error::is_outage;
 pub use crate::text::{format_duration, format_time, pluralize, truncate};
 pub use crate::wakeup::OutboxWakeup;
+pub use crate::{library_column_getters, unregistered_entity};
 
 /// Detects at compile time whether the entity `E` is an outbox.
 ///

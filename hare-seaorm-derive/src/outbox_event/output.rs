@@ -96,7 +96,6 @@ impl CheckedOutbox {
     /// Schema sync would create a registered outbox without its defaults, or drop its indexes.
     fn unregistered_entity(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
-        let sea_orm = quote!(#private::sea_orm);
         let option = quote!(::core::option::Option);
         let vis = &self.vis;
         let table_name = &self.arguments.table_name;
@@ -113,43 +112,18 @@ impl CheckedOutbox {
             )]
             #vis struct Entity;
 
-            #[automatically_derived]
-            impl #sea_orm::EntityName for Entity {
-                fn schema_name(&self) -> #option<&str> {
-                    #schema_name
+            const _: () = {
+                use #private::sea_orm;
+                #private::unregistered_entity! {
+                    #table_name, ModelEx, ActiveModelEx,
+                    fn schema_name(&self) -> #option<&str> {
+                        #schema_name
+                    }
+                    fn comment(&self) -> #option<&str> {
+                        #comment
+                    }
                 }
-                fn table_name(&self) -> &'static str {
-                    #table_name
-                }
-                fn comment(&self) -> #option<&str> {
-                    #comment
-                }
-            }
-
-            #[automatically_derived]
-            impl #sea_orm::Iden for Entity {
-                fn unquoted(&self) -> &str {
-                    #table_name
-                }
-            }
-
-            #[automatically_derived]
-            impl #sea_orm::IdenStatic for Entity {
-                fn as_str(&self) -> &'static str {
-                    #table_name
-                }
-            }
-
-            #[automatically_derived]
-            impl #sea_orm::EntityTrait for Entity {
-                type Model = Model;
-                type ModelEx = ModelEx;
-                type ActiveModel = ActiveModel;
-                type ActiveModelEx = ActiveModelEx;
-                type Column = Column;
-                type PrimaryKey = PrimaryKey;
-                type Relation = Relation;
-            }
+            };
         }
     }
 
@@ -211,57 +185,17 @@ impl CheckedOutbox {
     /// Generates `impl OutboxEvent`, which provides getters for the standard columns.
     fn outbox_event_impl(&self) -> TokenStream {
         let private = self.arguments.crate_path.private_module();
-        let time = quote!(#private::sea_orm::prelude::DateTimeUtc);
-        let option = quote!(::core::option::Option);
+        // The imports get their own block, so that they cannot shadow the type of a user's field.
         quote! {
-            #[automatically_derived]
-            impl #private::OutboxEvent for Model {
-                fn sequence(&self) -> i64 {
-                    self.sequence
+            const _: () = {
+                use ::core::option::Option;
+                use #private::{JsonText, Uuid, sea_orm::prelude::DateTimeUtc};
+
+                #[automatically_derived]
+                impl #private::OutboxEvent for Model {
+                    #private::library_column_getters!();
                 }
-                fn id(&self) -> #private::Uuid {
-                    self.id
-                }
-                fn topic(&self) -> &str {
-                    &self.topic
-                }
-                fn payload(&self) -> &#private::JsonText {
-                    &self.payload
-                }
-                fn headers(&self) -> &#private::JsonText {
-                    &self.headers
-                }
-                fn ordering_key(&self) -> #option<&str> {
-                    self.ordering_key.as_deref()
-                }
-                fn idempotency_key(&self) -> #option<&str> {
-                    self.idempotency_key.as_deref()
-                }
-                fn created_at(&self) -> #time {
-                    self.created_at
-                }
-                fn attempts(&self) -> i32 {
-                    self.attempts
-                }
-                fn max_attempts(&self) -> #option<i32> {
-                    self.max_attempts
-                }
-                fn next_attempt_at(&self) -> #option<#time> {
-                    self.next_attempt_at
-                }
-                fn claims(&self) -> i32 {
-                    self.claims
-                }
-                fn last_error(&self) -> #option<&str> {
-                    self.last_error.as_deref()
-                }
-                fn published_at(&self) -> #option<#time> {
-                    self.published_at
-                }
-                fn dead_lettered_at(&self) -> #option<#time> {
-                    self.dead_lettered_at
-                }
-            }
+            };
         }
     }
 }

@@ -20,7 +20,7 @@ model_with_library_columns! {
 #[derive(Copy, Clone, Default, Debug)]
 pub struct Entity;
 
-unregistered_entity!("hare_history");
+unregistered_entity!("hare_history", Model, ActiveModel);
 
 /// The relations of `hare_history`. There are none.
 #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]

@@ -21,7 +21,7 @@ model_with_library_columns! {
 #[derive(Copy, Clone, Default, Debug)]
 pub struct Entity;
 
-unregistered_entity!("hare_outbox");
+unregistered_entity!("hare_outbox", Model, ActiveModel);
 
 /// The outbox has no relations.
 #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
