@@ -91,15 +91,12 @@ impl Mismatch {
                  write those rows",
             );
         }
-        Error::Retryable {
-            what: "a captured write",
-            reason: format!(
-                "it did not match the rows of `{table}` that it had locked, and was rolled back; \
-                 retry the transaction, or select the primary keys first if the filter is not \
-                 deterministic"
-            ),
-            source: None,
-        }
+        let reason = format!(
+            "it did not match the rows of `{table}` that it had locked, and was rolled back; \
+             retry the transaction, or select the primary keys first if the filter is not \
+             deterministic"
+        );
+        Error::retryable("a captured write", reason)
     }
 }
 

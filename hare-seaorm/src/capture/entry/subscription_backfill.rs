@@ -122,13 +122,9 @@ async fn wait_for_prepared_rows(conn: Conn<'_>) -> Result<(), Error> {
         let pause = conn.execute_unprepared("SELECT pg_catalog.pg_sleep(0.1)");
         pause.await.map_err(database_error)?;
     }
-    Err(Error::Retryable {
-        what: "backfilling a subscription",
-        reason: "Citus has not finished a two-phase commit; wait for its recovery, or run \
-                 `SELECT recover_prepared_transactions()`"
-            .to_owned(),
-        source: None,
-    })
+    let reason = "Citus has not finished a two-phase commit; wait for its recovery, or run \
+                  `SELECT recover_prepared_transactions()`";
+    Err(Error::retryable("backfilling a subscription", reason))
 }
 
 /// Returns the entities that write events to `outbox`.

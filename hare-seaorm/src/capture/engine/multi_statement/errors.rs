@@ -16,14 +16,11 @@ pub(super) fn unsupported_statement(entity: &AnyEntity, description: &str) -> Er
 /// Returns the retryable error for a bulk write whose statement did not match exactly the rows that
 /// were locked beforehand. `description` is a noun phrase, such as "an update".
 pub(super) fn concurrent_change_error(entity: &AnyEntity, description: &str) -> Error {
-    Error::Retryable {
-        what: "a bulk write",
-        reason: format!(
-            "{description} of `{entity}` did not match the rows that it had locked, because of a \
-             concurrent change, and was rolled back"
-        ),
-        source: None,
-    }
+    let reason = format!(
+        "{description} of `{entity}` did not match the rows that it had locked, because of a \
+         concurrent change, and was rolled back"
+    );
+    Error::retryable("a bulk write", reason)
 }
 
 /// Returns the error for an inserted row that is not found under its expected key.
