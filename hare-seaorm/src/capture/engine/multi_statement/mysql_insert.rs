@@ -83,7 +83,10 @@ pub(super) async fn insert_and_read(
                     return Err(Mismatch::followed_by(Next::StartOver));
                 }
                 check_explicit_keys(reader, &keys, &result).await?;
-                let rows = read_by_explicit_keys(reader, &keys).await?;
+                let rows = reader.read_in_order(&keys).await?;
+                if rows.len() != keys.len() {
+                    return Err(DbErr::from(inserted_row_not_found(entity)).into());
+                }
                 (rows, IdSource::LastRow)
             }
             KeySource::Generated => {
@@ -171,15 +174,6 @@ pub(super) async fn check_explicit_keys(
         return Ok(());
     }
     reject_replaced_zero(reader.conn, reader.entity, keys).await
-}
-
-/// Reads the rows with these keys, in the order of the keys. Fails if one is missing.
-async fn read_by_explicit_keys(reader: &Reader<'_>, keys: &[Key]) -> Result<Vec<RowOrKey>, DbErr> {
-    let rows = reader.read_in_order(keys).await?;
-    if rows.len() != keys.len() {
-        return Err(inserted_row_not_found(reader.entity).into());
-    }
-    Ok(rows)
 }
 
 /// Reads the `count` rows of an insert that generated all of its keys. Fails if one is missing.

@@ -111,16 +111,6 @@ struct Upsert<'a> {
     unique_keys: Vec<UniqueKey>,
 }
 
-/// The primary keys that one statement tries to insert.
-enum ProposedKeys {
-    /// The statement specifies every key.
-    Explicit(Vec<Key>),
-    /// `AUTO_INCREMENT` generates every key.
-    Generated,
-    /// Some keys are explicit and some are generated.
-    Mixed,
-}
-
 impl Upsert<'_> {
     /// Returns `true` if the new rows can be identified after one statement has written all `rows`.
     ///
@@ -131,23 +121,19 @@ impl Upsert<'_> {
         if rows.len() < 2 {
             return Ok(true);
         }
-        let has_explicit_keys = matches!(self.proposed_keys(rows)?, ProposedKeys::Explicit(_));
+        let has_explicit_keys = matches!(self.key_source(rows)?, Some(KeySource::Explicit(_)));
         let can_find_rows =
             has_explicit_keys || rows.iter().all(|row| self.first_unique_key(row).is_some());
         let may_conflict = |key: &UniqueKey| key.may_conflict_among(self.parts, rows);
         Ok(can_find_rows && !self.unique_keys.iter().any(may_conflict))
     }
 
-    /// Determines whether the primary keys of `rows` are all explicit, all generated, or mixed.
-    fn proposed_keys(&self, rows: &[Vec<Fragment>]) -> Result<ProposedKeys, Error> {
+    /// Returns the source that the primary keys of all `rows` share, or `None` if some keys are
+    /// explicit and some are generated.
+    fn key_source(&self, rows: &[Vec<Fragment>]) -> Result<Option<KeySource>, Error> {
         let mut groups = group_by_key_source(self.reader.entity, self.parts, rows, self.zero)?;
-        Ok(match groups.pop() {
-            Some(group) if groups.is_empty() => match group.key_source {
-                KeySource::Explicit(keys) => ProposedKeys::Explicit(keys),
-                KeySource::Generated => ProposedKeys::Generated,
-            },
-            _ => ProposedKeys::Mixed,
-        })
+        let only_group = groups.pop().filter(|_| groups.is_empty());
+        Ok(only_group.map(|group| group.key_source))
     }
 
     /// Finds the first unique key for which `row` has all values. Returns its index in
@@ -192,9 +178,9 @@ impl Upsert<'_> {
         written: &mut WrittenRows,
     ) -> Result<(), DbErr> {
         let Reader { conn, entity, .. } = self.reader;
-        let proposed_keys = self.proposed_keys(rows)?;
-        let has_explicit_keys = matches!(proposed_keys, ProposedKeys::Explicit(_));
-        let is_mixed = matches!(proposed_keys, ProposedKeys::Mixed);
+        let key_source = self.key_source(rows)?;
+        let has_explicit_keys = matches!(key_source, Some(KeySource::Explicit(_)));
+        let is_mixed = key_source.is_none();
         let recording = Recording {
             has_explicit_keys,
             reports_key,
@@ -210,7 +196,7 @@ impl Upsert<'_> {
         DistinctKeys::default().check(entity, &conflict_keys)?;
 
         let inserted = self
-            .read_inserted_rows(rows, proposed_keys, &result, &conflicts, &conflict_keys)
+            .read_inserted_rows(rows, key_source, &result, &conflicts, &conflict_keys)
             .await?;
         let after_images = self.read_updated_rows(&conflict_keys).await?;
         let updated = pair_images(&conflicts, &conflict_keys, after_images)?;
@@ -241,7 +227,7 @@ impl Upsert<'_> {
     async fn read_inserted_rows(
         &self,
         rows: &[Vec<Fragment>],
-        proposed_keys: ProposedKeys,
+        key_source: Option<KeySource>,
         result: &ExecResult,
         conflicts: &[ConflictingRow],
         conflict_keys: &[Key],
@@ -250,16 +236,16 @@ impl Upsert<'_> {
         if new_count == 0 {
             return Ok(Vec::new());
         }
-        let inserted = match proposed_keys {
-            ProposedKeys::Explicit(keys) => {
+        let inserted = match key_source {
+            Some(KeySource::Explicit(keys)) => {
                 check_explicit_keys(&self.reader, &keys, result).await?;
                 self.read_by_explicit_keys(keys, conflicts).await?
             }
             // Generated keys are only known to be consecutive if every row was inserted.
-            ProposedKeys::Generated if conflicts.is_empty() => {
+            Some(KeySource::Generated) if conflicts.is_empty() => {
                 read_by_generated_keys(&self.reader, result, new_count as u64).await?
             }
-            ProposedKeys::Generated | ProposedKeys::Mixed => {
+            Some(KeySource::Generated) | None => {
                 let mut found = self.read_by_unique_keys(rows).await?;
                 let existing: HashSet<&Key> = conflict_keys.iter().collect();
                 found.retain(|row| !existing.contains(&row.key()));

@@ -37,35 +37,31 @@ impl UniqueKey {
         indexes: &[MysqlIndex],
         zero: ZeroKey,
     ) -> Result<Vec<Self>, Error> {
-        let mut keys = indexes
-            .iter()
-            .filter(|index| index.is_unique)
-            .map(|index| Self::from_index(entity, index, zero))
-            .collect::<Result<Vec<_>, Error>>()?;
+        let mut keys = Vec::new();
+        for index in indexes.iter().filter(|index| index.is_unique) {
+            let columns = index.parts.iter().map(|part| {
+                let is_key = entity.key().any(|column| part.is_on(column.name));
+                Some(KeyColumn {
+                    name: part.column.clone()?,
+                    prefix_length: part.prefix,
+                    zero: if is_key { zero } else { ZeroKey::Stored },
+                })
+            });
+            let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
+                return Err(Error::unsupported(
+                    format!(
+                        "an upsert of `{entity}`, whose table has a unique key on an expression,"
+                    ),
+                    "the inserted rows cannot be looked up by that key",
+                ));
+            };
+            keys.push(Self {
+                name: index.name.clone(),
+                columns,
+            });
+        }
         keys.sort_by_key(|key| (!key.is_primary(), key.name.to_lowercase()));
         Ok(keys)
-    }
-
-    /// Converts a unique index. Fails if a part of the index is an expression instead of a column.
-    fn from_index(entity: &AnyEntity, index: &MysqlIndex, zero: ZeroKey) -> Result<Self, Error> {
-        let columns = index.parts.iter().map(|part| {
-            let is_key = entity.key().any(|column| part.is_on(column.name));
-            Some(KeyColumn {
-                name: part.column.clone()?,
-                prefix_length: part.prefix,
-                zero: if is_key { zero } else { ZeroKey::Stored },
-            })
-        });
-        let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
-            return Err(Error::unsupported(
-                format!("an upsert of `{entity}`, whose table has a unique key on an expression,"),
-                "the inserted rows cannot be looked up by that key",
-            ));
-        };
-        Ok(Self {
-            name: index.name.clone(),
-            columns,
-        })
     }
 
     fn is_primary(&self) -> bool {
