@@ -85,11 +85,10 @@ pub(super) async fn run(conn: Conn<'_>, request: &Request<'_>) -> Result<Attempt
         return Ok(Attempt::Fallback(Fallback::Cascade));
     }
 
-    let body = &request.write.body;
-    let (text, parameters) = (body.as_str().to_owned(), body.parameters());
+    let parameters = request.write.body.parameters();
     check_json_depth(entity, request.write, parameters)?;
 
-    let shape = StatementShape::new(conn, request, table_kind, text).await;
+    let shape = StatementShape::new(conn, request, table_kind).await;
     let Some(cached) = cache.get_or_build(shape, request) else {
         return Ok(Attempt::Fallback(Fallback::Statement));
     };

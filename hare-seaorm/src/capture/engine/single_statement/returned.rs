@@ -36,7 +36,7 @@ impl<'e> ReturnedColumns<'e> {
     /// columns of the before and after images, if events contain images. The sources of the
     /// entity's `outbox_columns`, its tenant and its ordering key are always included.
     pub(super) fn new(entity: &'e AnyEntity, mode: ResultMode) -> Self {
-        let mut written: Vec<&Column> = if mode == ResultMode::Rows {
+        let written: Vec<&Column> = if mode == ResultMode::Rows {
             entity.columns.iter().collect()
         } else {
             let mut columns: Vec<&Column> = entity.key().collect();
@@ -45,19 +45,25 @@ impl<'e> ReturnedColumns<'e> {
             }
             columns
         };
-        let sources = entity.outbox_columns().map(|(_, source)| source);
-        add_missing(&mut written, sources.chain(entity.routing_columns()));
-        Self {
+        let mut returned = Self {
             written,
             old: Vec::new(),
-        }
+        };
+        let sources = entity.outbox_columns().map(|(_, source)| source);
+        returned.add(RowVersion::Written, sources.chain(entity.routing_columns()));
+        returned
     }
 
     /// Adds each of `columns` that is not yet returned in this `version`.
     pub(super) fn add(&mut self, version: RowVersion, columns: impl Iterator<Item = &'e Column>) {
-        match version {
-            RowVersion::Written => add_missing(&mut self.written, columns),
-            RowVersion::Old => add_missing(&mut self.old, columns),
+        let list = match version {
+            RowVersion::Written => &mut self.written,
+            RowVersion::Old => &mut self.old,
+        };
+        for column in columns {
+            if list.iter().all(|other| other.name != column.name) {
+                list.push(column);
+            }
         }
     }
 
@@ -106,15 +112,6 @@ impl<'e> ReturnedColumns<'e> {
     pub(super) fn json(&self, version: RowVersion, column: &Column) -> Option<String> {
         let value = self.value(version, column)?;
         json_of(column.kind.as_ref()?, &value)
-    }
-}
-
-/// Appends each of `columns` that `list` does not contain.
-fn add_missing<'e>(list: &mut Vec<&'e Column>, columns: impl Iterator<Item = &'e Column>) {
-    for column in columns {
-        if list.iter().all(|other| other.name != column.name) {
-            list.push(column);
-        }
     }
 }
 

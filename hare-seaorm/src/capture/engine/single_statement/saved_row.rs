@@ -35,15 +35,13 @@ pub(super) fn save_old_row<'e>(
     returned: &mut ReturnedColumns<'e>,
 ) -> Option<SavedRow> {
     let has_parts = entity.compares_rows() || assigns_key;
-    let before_image = if entity.payload == Payload::BeforeAndAfter {
-        Some(BeforeImage::new(entity, table, has_parts)?)
+    let (mut saved, before) = if entity.payload == Payload::BeforeAndAfter {
+        let (save, read) = before_image(entity, table, has_parts)?;
+        (save, Some(read))
+    } else if has_parts {
+        (format!("{PLACEHOLDER_IMAGE} || chr(1)"), None)
     } else {
-        None
-    };
-    let mut saved = match &before_image {
-        Some(image) => image.save.clone(),
-        None if has_parts => format!("{PLACEHOLDER_IMAGE} || chr(1)"),
-        None => PLACEHOLDER_IMAGE.to_owned(),
+        (PLACEHOLDER_IMAGE.to_owned(), None)
     };
     // Appends a part to `was`, and returns SQL that reads it back. The image has the first two.
     let mut part_count = 2;
@@ -85,7 +83,7 @@ pub(super) fn save_old_row<'e>(
     }
     let event = EventSpec {
         changed: Some(Changed::Assigned(fields)),
-        before: before_image.map(|image| image.read),
+        before,
         changes,
         old_key,
         ..EventSpec::for_all_rows(Operation::Update)
@@ -97,44 +95,32 @@ pub(super) fn save_old_row<'e>(
     })
 }
 
-/// SQL that passes the before image of an updated row through the text column `was`.
-struct BeforeImage {
-    /// Builds the text from the old row.
-    save: String,
-    /// Reads the image back from `was`.
-    read: JsonImage,
-}
-
-impl BeforeImage {
-    /// Builds the SQL for a write of `table`. Returns `None` if a column can only be encoded in
-    /// Rust.
-    fn new(entity: &AnyEntity, table: &str, has_parts: bool) -> Option<Self> {
-        let image = old_row::image(table, entity.image_columns(), json_of)?;
-        let has_entries = exact::is_possible(entity);
-        if !has_entries && !has_parts {
-            return Some(Self {
-                save: image,
-                read: JsonImage {
-                    json: "CAST(\"hare_written\".\"was\" AS json)",
-                    exact: "NULL",
-                },
-            });
-        }
-        // The text also has to carry the image's `hare_exact` entries, which list the columns that
-        // hold JSON `null` rather than SQL NULL. JSON text cannot contain `chr(1)`, so that
-        // character can separate the two parts. The second part may be empty, but must exist if
-        // fingerprints follow it.
-        let entries = if has_entries {
-            exact::entries(entity, |column| Some(old_row::old_value(table, column)))?
-        } else {
-            "''".to_owned()
+/// Passes the before image of an updated row of `table` through the text column `was`.
+///
+/// Returns SQL that builds the text from the old row, and SQL that reads the image back. Returns
+/// `None` if a column can only be encoded in Rust.
+fn before_image(entity: &AnyEntity, table: &str, has_parts: bool) -> Option<(String, JsonImage)> {
+    let image = old_row::image(table, entity.image_columns(), json_of)?;
+    let has_entries = exact::is_possible(entity);
+    if !has_entries && !has_parts {
+        let read = JsonImage {
+            json: "CAST(\"hare_written\".\"was\" AS json)",
+            exact: "NULL",
         };
-        Some(Self {
-            save: format!("concat({image}, chr(1), {entries})"),
-            read: JsonImage {
-                json: "CAST(split_part(\"hare_written\".\"was\", chr(1), 1) AS json)",
-                exact: "nullif(split_part(\"hare_written\".\"was\", chr(1), 2), '')",
-            },
-        })
+        return Some((image, read));
     }
+    // The text also has to carry the image's `hare_exact` entries, which list the columns that
+    // hold JSON `null` rather than SQL NULL. JSON text cannot contain `chr(1)`, so that
+    // character can separate the two parts. The second part may be empty, but must exist if
+    // fingerprints follow it.
+    let entries = if has_entries {
+        exact::entries(entity, |column| Some(old_row::old_value(table, column)))?
+    } else {
+        "''".to_owned()
+    };
+    let read = JsonImage {
+        json: "CAST(split_part(\"hare_written\".\"was\", chr(1), 1) AS json)",
+        exact: "nullif(split_part(\"hare_written\".\"was\", chr(1), 2), '')",
+    };
+    Some((format!("concat({image}, chr(1), {entries})"), read))
 }

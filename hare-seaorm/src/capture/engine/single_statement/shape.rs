@@ -24,20 +24,15 @@ pub(super) struct StatementShape {
 }
 
 impl StatementShape {
-    /// Returns the shape of `request` on `conn`. `text` is the text of the request's write.
-    pub(super) async fn new(
-        conn: Conn<'_>,
-        request: &Request<'_>,
-        table_kind: TableKind,
-        text: String,
-    ) -> Self {
+    /// Returns the shape of `request` on `conn`.
+    pub(super) async fn new(conn: Conn<'_>, request: &Request<'_>, table_kind: TableKind) -> Self {
         // Avoid `RETURNING old.*` on a table with a BEFORE UPDATE trigger. If the statement waits
         // for a concurrent update there, PostgreSQL 18.4 returns a stale `old`: the row from before
         // that concurrent update.
         let can_return_old = conn.server_version().await >= MIN_VERSION_FOR_RETURNING_OLD
             && table_kind != TableKind::HasUpdateTrigger;
         Self {
-            text,
+            text: request.write.body.as_str().to_owned(),
             mode: request.mode,
             can_return_old,
             checks_cascades: request.checks_cascades,
