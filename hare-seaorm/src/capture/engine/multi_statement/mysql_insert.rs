@@ -85,7 +85,7 @@ pub(super) async fn insert_and_read(
                 check_explicit_keys(reader, &keys, &result).await?;
                 let rows = reader.read_in_order(&keys).await?;
                 if rows.len() != keys.len() {
-                    return Err(DbErr::from(inserted_row_not_found(entity)).into());
+                    return Err(inserted_row_not_found(entity).into());
                 }
                 (rows, IdSource::LastRow)
             }
