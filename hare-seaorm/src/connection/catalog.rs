@@ -132,13 +132,10 @@ impl Conn<'_> {
                 return Ok(rows);
             };
             if started_at.elapsed() > LOCKED_TABLE_TIMEOUT {
-                return Err(DbErr::from(Error::Retryable {
-                    what: "reading table definitions",
-                    reason: format!(
-                        "{warning}; roll back and retry the transaction after that statement has finished"
-                    ),
-                    source: None,
-                }));
+                let reason = format!(
+                    "{warning}; roll back and retry the transaction after that statement has finished"
+                );
+                return Err(Error::retryable("reading table definitions", reason).into());
             }
             tracing::debug!(
                 name: "hare.schema_changing",

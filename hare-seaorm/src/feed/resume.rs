@@ -129,10 +129,9 @@ impl<M: OutboxEvent> Resume<M> {
             // Sending fails only if the listener was dropped.
             drop(reply.send(outcome.map(|items| (next, items))));
         });
-        let (next, items) = replied.await.map_err(|_| Error::Retryable {
-            what: "resuming a listener",
-            reason: "its task has panicked, or its runtime has shut down".to_owned(),
-            source: None,
+        let (next, items) = replied.await.map_err(|_| {
+            let reason = "its task has panicked, or its runtime has shut down";
+            Error::retryable("resuming a listener", reason)
         })??;
         *self = next;
         Ok(items)

@@ -103,11 +103,8 @@ impl<M: OutboxEvent> TaskHandle<M> {
         // If the task has ended, `reply` is dropped, which the next statement reports.
         drop(self.joins.send(Join { queue, reply }));
         replied.await.unwrap_or_else(|_| {
-            Err(Error::Retryable {
-                what: "starting a listener",
-                reason: "the feed's task has panicked, or its runtime has shut down".to_owned(),
-                source: None,
-            })
+            let reason = "the feed's task has panicked, or its runtime has shut down";
+            Err(Error::retryable("starting a listener", reason))
         })
     }
 }

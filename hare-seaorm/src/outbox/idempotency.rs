@@ -251,11 +251,7 @@ async fn find_unmatched_holder<E: OutboxEntity>(
         }
         // No event holds the key, so this is not a duplicate. Report the INSERT's own error.
         Some(error) => Error::database(DURING, error.clone()),
-        None => Error::Retryable {
-            what: DURING,
-            reason: HOLDER_DELETED_REASON.to_owned(),
-            source: None,
-        },
+        None => Error::retryable(DURING, HOLDER_DELETED_REASON),
     })
 }
 

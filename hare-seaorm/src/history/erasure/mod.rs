@@ -184,14 +184,11 @@ fn partial_row_error(model: &str, omitted: Uuid) -> Error {
 }
 
 fn requeued_error(id: Uuid) -> Error {
-    Error::Retryable {
-        what: "erasing a history",
-        reason: format!(
-            "event {id} was queued again meanwhile, so it keeps its values; wait until it is \
-             delivered, and repeat the erasure"
-        ),
-        source: None,
-    }
+    let reason = format!(
+        "event {id} was queued again meanwhile, so it keeps its values; wait until it is \
+         delivered, and repeat the erasure"
+    );
+    Error::retryable("erasing a history", reason)
 }
 
 /// The events to erase in one table.

@@ -210,11 +210,8 @@ impl Store {
                 if stuck.0 != dispatched.first_skipped {
                     stuck = (dispatched.first_skipped, Instant::now());
                 } else if stuck.1.elapsed() > idle_timeout {
-                    return Err(Error::Retryable {
-                        what: DURING,
-                        reason: "another transaction has locked a scheduled event".to_owned(),
-                        source: None,
-                    });
+                    let reason = "another transaction has locked a scheduled event";
+                    return Err(Error::retryable(DURING, reason));
                 }
                 tokio::time::sleep(SKIP_INTERVAL).await;
             } else if dispatched.continues_after.is_none_or(|end| end >= last) {
