@@ -12,25 +12,11 @@ use super::{OutboxAdmin, TopicPause};
 use crate::error::{ConfigError, Error};
 use crate::outbox::topics::{MAX_TOPIC_CHARS, TopicPattern};
 use crate::relay::require_outbox_name;
-use crate::store::operate::operations::{Action, Hold, NewHold};
+use crate::store::operate::operations::{Action, NewHold};
 use crate::store::row_security::{Command, Table};
 use crate::store::verify::Needs;
 
 const MAX_REASON_CHARS: usize = 4_000;
-
-impl From<Hold> for TopicPause {
-    fn from(hold: Hold) -> Self {
-        Self {
-            topic: hold.topic,
-            since: hold.since,
-            until: hold.until,
-            operator: hold.operator,
-            reason: hold.reason,
-            is_replay: hold.is_replay,
-            subscription: hold.subscription,
-        }
-    }
-}
 
 impl OutboxAdmin {
     /// Pauses the delivery of a topic on all relays, in all processes.
@@ -91,8 +77,8 @@ impl OutboxAdmin {
         let holds = store.active_holds(&outbox_name).await?;
         let ids: Vec<_> = holds
             .iter()
-            .filter(|hold| !hold.is_replay && hold.topic == topic)
-            .filter(|hold| hold.subscription.as_deref() == self.subscription_name())
+            .filter(|hold| !hold.pause.is_replay && hold.pause.topic == topic)
+            .filter(|hold| hold.pause.subscription.as_deref() == self.subscription_name())
             .map(|hold| hold.id)
             .collect();
         if ids.is_empty() {
@@ -135,7 +121,7 @@ impl OutboxAdmin {
         let holds = store
             .active_holds(&store.name_in_operations().await?)
             .await?;
-        Ok(holds.into_iter().map(TopicPause::from).collect())
+        Ok(holds.into_iter().map(|hold| hold.pause).collect())
     }
 }
 

@@ -304,7 +304,7 @@ async fn check_switch_back(store: &Store, set: &SubscriptionSet) -> Result<(), E
             .for_subscription(stored.reference())
             .active_holds(&outbox)
             .await?;
-        if holds.iter().any(|hold| hold.subscription.is_some()) {
+        if holds.iter().any(|hold| hold.pause.subscription.is_some()) {
             let problem = "it has a pause, which direct relays would not obey: pause the topic in \
                            the whole outbox instead";
             return Err(refusal(&stored.name, problem));

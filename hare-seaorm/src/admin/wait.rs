@@ -130,6 +130,7 @@ impl OutboxAdmin {
                 let polled_at = Instant::now();
                 // A catch-up holds the queue while it adds events, so the holds are read first.
                 let holds = queue.active_holds(&outbox_name).await?;
+                let holds = Vec::from_iter(holds.into_iter().map(|hold| hold.pause));
                 let is_held = (holds.iter()).any(|it| it.is_replay && it.subscription.is_some());
                 let found = store.find_unhandled(&awaited).await?;
                 if found.revision != Some(stored.revision) {

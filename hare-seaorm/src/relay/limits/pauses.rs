@@ -59,7 +59,7 @@ impl PauseCache {
         let holds = store.active_holds(outbox.await?).await?;
         let patterns = holds
             .iter()
-            .map(|hold| TopicPattern::parse_stored(&hold.topic));
+            .map(|hold| TopicPattern::parse_stored(&hold.pause.topic));
         let topics = Vec::from_iter(patterns.flatten());
         let mut cached = self.last.lock();
         if topics != cached.topics {

@@ -25,11 +25,11 @@
 
 use std::time::Duration;
 
-use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::Error;
+use crate::event::pause::TopicPause;
 use crate::store::run::{Store, model};
 use crate::store::sql::conventions::operation::{
     SEPARATOR, external_marker_condition, external_marker_values, name_without_id,
@@ -97,16 +97,7 @@ pub(crate) struct Hold {
     pub(crate) id: Uuid,
     /// The outbox name that the hold was stored under.
     outbox: String,
-    /// A topic name, or a prefix followed by `*`.
-    pub(crate) topic: String,
-    pub(crate) is_replay: bool,
-    pub(crate) operator: Option<String>,
-    pub(crate) reason: Option<String>,
-    pub(crate) since: DateTimeUtc,
-    /// When the hold expires. `None` if it lasts until it is ended.
-    pub(crate) until: Option<DateTimeUtc>,
-    /// The subscription that the hold applies to. `None` if it applies to the whole outbox.
-    pub(crate) subscription: Option<String>,
+    pub(crate) pause: TopicPause,
 }
 
 /// A [`Hold`] to be added.
@@ -229,7 +220,7 @@ impl Store {
                 && let Some(outbox) = hold.outbox.strip_suffix(&subscription_suffix)
             {
                 hold.outbox = outbox.to_owned();
-                hold.subscription = Some(name.to_owned());
+                hold.pause.subscription = Some(name.to_owned());
             } else if let Some(subscriptions) = &subscriptions
                 && let Some((outbox, id)) = parse_subscription_name(&hold.outbox)
             {
@@ -238,7 +229,7 @@ impl Store {
                     continue;
                 };
                 hold.outbox = outbox.to_owned();
-                hold.subscription = Some(stored.name.to_string());
+                hold.pause.subscription = Some(stored.name.to_string());
             }
             // The query can return holds under another schema, such as `old.hare_outbox` for
             // `public.hare_outbox`. Keep such a hold if it is this outbox's own, from before a
@@ -471,13 +462,15 @@ fn read_hold(row: &QueryResult) -> Result<Hold, DbErr> {
     Ok(Hold {
         id: row.try_get("", "id")?,
         outbox: row.try_get("", "outbox")?,
-        topic: row.try_get("", "topic")?,
-        is_replay: action == Action::Replay.name(),
-        operator: row.try_get("", "operator")?,
-        reason: row.try_get("", "reason")?,
-        since: row.try_get("", "began_at")?,
-        until: row.try_get("", "holds_until")?,
-        subscription: None,
+        pause: TopicPause {
+            topic: row.try_get("", "topic")?,
+            is_replay: action == Action::Replay.name(),
+            operator: row.try_get("", "operator")?,
+            reason: row.try_get("", "reason")?,
+            since: row.try_get("", "began_at")?,
+            until: row.try_get("", "holds_until")?,
+            subscription: None,
+        },
     })
 }
 
