@@ -7,8 +7,7 @@ use std::time::Duration;
 use derive_where::derive_where;
 
 use super::OutboxAdmin;
-use crate::error::{ConfigError, Error};
-use crate::relay::check_range;
+use crate::error::{ConfigError, Error, check_range};
 use crate::store::Store;
 use crate::store::operate::cleanup::{BatchStart, CleanupFilter, DEFAULT_BATCH_SIZE, FinalState};
 use crate::store::operate::operations::Action;

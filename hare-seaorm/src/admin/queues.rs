@@ -4,13 +4,13 @@
 //! still exists. Tested in `tests/subscriptions/admin_scope.rs`.
 
 use super::OutboxAdmin;
-use crate::error::{ConfigError, Error};
+use crate::error::{ConfigError, Error, check_range};
 use crate::event::DeadLetterFilter;
 use crate::event::subscription::{
     StoredSubscription, SubscriptionRef, SubscriptionSet, about_subscription,
 };
 use crate::event::topics::{TopicFilter, parse_patterns};
-use crate::relay::{OutboxHandle, Scope, check_range};
+use crate::relay::{OutboxHandle, Scope};
 use crate::store::Store;
 use crate::store::operate::dead_letters::{FailedEventFilter, FailureState};
 use crate::store::verify::Needs;

@@ -2,9 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashSet;
-use std::fmt::Debug;
 use std::iter::zip;
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use derive_where::derive_where;
@@ -15,7 +13,7 @@ use super::guard::deliver_batch;
 use super::header_filter::HeaderFilter;
 use super::receivers::{ReceiverSpec, Receivers};
 use super::{BatchLimits, DeliveryError, OutboxDelivery};
-use crate::error::ConfigError;
+use crate::error::{ConfigError, check_range};
 use crate::event::abbreviate;
 use crate::event::rate_limit::RateLimit;
 use crate::outbox::{self, OutboxEvent};
@@ -288,7 +286,7 @@ impl<M: OutboxEvent> Receiver<M> {
     fn problems(&self) -> Vec<String> {
         let mut problems = Vec::from_iter(name_problem(&self.name));
         if let Some(sends) = self.concurrency {
-            problems.extend(range_problem("`concurrency`", sends, 1..=MAX_CONCURRENCY));
+            problems.extend(check_range("`concurrency`", sends, 1..=MAX_CONCURRENCY));
         }
         if self.max_in_flight == Some(0) {
             problems.push("`max_in_flight` is 0: it must be at least 1".to_owned());
@@ -318,14 +316,14 @@ impl<M: OutboxEvent> Receiver<M> {
             burst,
         } = limit;
         let checks = [
-            range_problem("the `events` of `rate_limit`", events, 1..=MAX_RATE_EVENTS),
-            range_problem(
+            check_range("the `events` of `rate_limit`", events, 1..=MAX_RATE_EVENTS),
+            check_range(
                 "the `period` of `rate_limit`",
                 period,
                 MIN_RATE_PERIOD..=MAX_RATE_PERIOD,
             ),
             self.burst
-                .and_then(|burst| range_problem("`burst`", burst, 1..=MAX_RATE_EVENTS)),
+                .and_then(|burst| check_range("`burst`", burst, 1..=MAX_RATE_EVENTS)),
         ];
         let problems: Vec<String> = checks.into_iter().flatten().collect();
         if !problems.is_empty() {
@@ -353,23 +351,8 @@ fn name_problem(name: &str) -> Option<String> {
         Some("the name starts or ends with whitespace: remove it".to_owned())
     } else {
         let length = name.chars().count();
-        range_problem("the length of the name", length, 1..=MAX_NAME_CHARS)
+        check_range("the length of the name", length, 1..=MAX_NAME_CHARS)
     }
-}
-
-/// Returns a message if the value of `option` is outside `range`.
-fn range_problem<T: PartialOrd + Debug>(
-    option: &str,
-    value: T,
-    range: RangeInclusive<T>,
-) -> Option<String> {
-    (!range.contains(&value)).then(|| {
-        format!(
-            "{option} is {value:?}: it must be from {:?} to {:?}",
-            range.start(),
-            range.end()
-        )
-    })
 }
 
 // `address` is not forwarded. A router would otherwise mistake two receivers that wrap the same

@@ -14,6 +14,7 @@ mod plain;
 
 use std::any::Any;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use sea_orm::DbErr;
@@ -238,6 +239,18 @@ impl ConfigError {
     pub(crate) fn check(problems: impl IntoIterator<Item = String>) -> Result<(), Self> {
         Self::all(problems.into_iter().collect()).map_or(Ok(()), Err)
     }
+}
+
+/// Returns an error message if `value` is outside `range`.
+pub(crate) fn check_range<T: PartialOrd + fmt::Debug>(
+    name: &str,
+    value: T,
+    range: RangeInclusive<T>,
+) -> Option<String> {
+    let min = range.start();
+    let max = range.end();
+    (!range.contains(&value))
+        .then(|| format!("{name} is {value:?}: it must be from {min:?} to {max:?}"))
 }
 
 impl Error {

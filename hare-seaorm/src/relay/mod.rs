@@ -64,7 +64,6 @@ use mode::Mode;
 pub use observer::{
     DeadLettered, Delivered, Failed, LeasesLost, PollFailed, RelayObserver, Released,
 };
-pub(crate) use options::check as check_range;
 pub use options::policy::DeadLetterPolicy;
 pub use options::retention::Retention;
 pub(crate) use outbox_handle::{OutboxHandle, Scope};

@@ -5,8 +5,6 @@ pub(super) mod retention;
 mod retry;
 pub(super) mod topics;
 
-use std::fmt::Debug;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +12,7 @@ use super::OutboxRelay;
 use super::observer::RelayObserver;
 use crate::connection::reservation::Reserve;
 use crate::delivery::header_filter::inherited_name_problem;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, check_range};
 use crate::event::DEFAULT_MEMORY_BUDGET;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::OutboxWakeup;
@@ -117,35 +115,35 @@ impl RelayOptions {
         let (delays, longest) = (self.retry_delays.len(), self.longest_listed_delay());
         let up_to_a_year = Duration::ZERO..=365 * DAY;
         let min_duration = Duration::from_nanos(1);
-        let positive = |name, duration| check(name, duration, min_duration..=DAY);
+        let positive = |name, duration| check_range(name, duration, min_duration..=DAY);
         let (attempts, max_lane_length) = (self.max_delivery_attempts, self.batch_size.max(1));
         let checks = [
-            check("`batch_size`", self.batch_size, 1..=10_000),
-            check("`lane_length`", self.lane_length(), 1..=max_lane_length)
+            check_range("`batch_size`", self.batch_size, 1..=10_000),
+            check_range("`lane_length`", self.lane_length(), 1..=max_lane_length)
                 .map(|problem| format!("{problem} (`batch_size`)")),
-            check("`batch_wait`", self.batch_wait, Duration::ZERO..=DAY),
+            check_range("`batch_wait`", self.batch_wait, Duration::ZERO..=DAY),
             (self.has_batch_handler && !self.inherited_headers.is_empty()).then(|| {
                 "`inherit_headers` does not apply to a handler of a `Vec`, whose events can have \
                  different headers: remove it, and set them with `with_context`"
                     .to_owned()
             }),
-            check("`concurrency`", self.concurrency, 1..=1_000),
+            check_range("`concurrency`", self.concurrency, 1..=1_000),
             (self.memory_budget == 0)
                 .then(|| "`memory_budget` is 0: it must be at least 1 byte".to_owned()),
             positive("`poll_interval`", self.poll_interval),
-            check("`max_delivery_attempts`", attempts, 1..=10_000),
-            check(
+            check_range("`max_delivery_attempts`", attempts, 1..=10_000),
+            check_range(
                 "`retry_base`",
                 self.retry_base,
                 Duration::ZERO..=self.retry_max,
             )
             .map(|problem| format!("{problem} (`retry_max`)")),
-            check("`retry_max`", self.retry_max, Duration::ZERO..=DAY),
-            check("`retry_jitter`", self.retry_jitter, 0.0..=1.0),
-            check("the length of `retry_delays`", delays, 0..=9_999),
-            check("the longest of `retry_delays`", longest, up_to_a_year),
+            check_range("`retry_max`", self.retry_max, Duration::ZERO..=DAY),
+            check_range("`retry_jitter`", self.retry_jitter, 0.0..=1.0),
+            check_range("the length of `retry_delays`", delays, 0..=9_999),
+            check_range("the longest of `retry_delays`", longest, up_to_a_year),
             (self.disable_after)
-                .and_then(|it| check("`disable_after`", it, min_duration..=365 * DAY)),
+                .and_then(|it| check_range("`disable_after`", it, min_duration..=365 * DAY)),
             positive("`lease`", self.lease),
             positive("`delivery_timeout`", self.delivery_timeout),
             positive("`statement_timeout`", self.statement_timeout),
@@ -157,7 +155,7 @@ impl RelayOptions {
                  events for longer than the longest gap between two events of a key"
                     .to_owned()
             }),
-            check("the length of `name`", self.name.chars().count(), 1..=255),
+            check_range("the length of `name`", self.name.chars().count(), 1..=255),
         ];
         let mut problems: Vec<String> = checks.into_iter().flatten().collect();
         problems.extend(self.topics.parse().err().unwrap_or_default());
@@ -167,18 +165,6 @@ impl RelayOptions {
         problems.extend(inherited.filter_map(|name| inherited_name_problem(name)));
         problems
     }
-}
-
-/// Returns an error message if `value` is outside `range`.
-pub(crate) fn check<T: PartialOrd + Debug>(
-    name: &str,
-    value: T,
-    range: RangeInclusive<T>,
-) -> Option<String> {
-    let min = range.start();
-    let max = range.end();
-    (!range.contains(&value))
-        .then(|| format!("{name} is {value:?}: it must be from {min:?} to {max:?}"))
 }
 
 /// The defaults that the setters below document.
