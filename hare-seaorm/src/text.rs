@@ -1,8 +1,10 @@
 //! Formats numbers, times and long text for errors, the dashboard and `hare-outbox`.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use chrono::SecondsFormat;
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 
 /// Formats `number` with thousands separators, as in `1,234,567`.
@@ -50,6 +52,15 @@ pub fn truncate(text: &str, max_chars: usize) -> String {
     match text.char_indices().nth(max_chars) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text.to_owned(),
+    }
+}
+
+/// Joins the first `limit` of `items` with commas, and counts the others: `a, b and 3 more`.
+pub(crate) fn join_first(mut items: impl Iterator<Item = impl Display>, limit: usize) -> String {
+    let listed = items.by_ref().take(limit).join(", ");
+    match items.count() {
+        0 => listed,
+        others => format!("{listed} and {others} more"),
     }
 }
 

@@ -5,8 +5,9 @@
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::options::OnPool;
 use crate::capture::schema::foreign_keys::{ForeignKeys, ParentChange};
-use crate::check::checker::{Checker, format_names};
+use crate::check::checker::Checker;
 use crate::check::report::Level;
+use crate::text::join_first;
 
 const MAX_LISTED_LABELS: usize = 5;
 
@@ -73,13 +74,7 @@ impl Checker<'_> {
 
 /// Formats the labels of the entities that match, or returns `None` if there are none.
 fn labels_where(entities: &[&AnyEntity], matches: impl Fn(&AnyEntity) -> bool) -> Option<String> {
-    let mut labels = entities
-        .iter()
-        .filter(|entity| matches(entity))
-        .map(|entity| &entity.label);
-    let listed = format_names(labels.by_ref().take(MAX_LISTED_LABELS));
-    match labels.count() {
-        0 => (!listed.is_empty()).then_some(listed),
-        unlisted => Some(format!("{listed} and {unlisted} more")),
-    }
+    let matching = entities.iter().filter(|entity| matches(entity));
+    let labels = matching.map(|entity| format!("`{}`", entity.label));
+    Some(join_first(labels, MAX_LISTED_LABELS)).filter(|list| !list.is_empty())
 }

@@ -22,6 +22,7 @@ use crate::error::Error;
 use crate::outbox;
 use crate::store::inspect::search::State;
 use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
+use crate::text::join_first;
 
 /// The maximum number of subscriptions or events that an entry of the audit log names.
 const MAX_RECORDED_NAMES: usize = 10;
@@ -88,7 +89,7 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Outcom
         None => describe_filters(view),
     };
     if queues.len() > 1 {
-        let counts = abbreviated(queues.iter().map(describe_queue).collect());
+        let counts = join_first(queues.iter().map(describe_queue), MAX_RECORDED_NAMES);
         description = format!("{SEVERAL_QUEUES_PREFIX}{counts}. {description}");
     }
     let outcome = view
@@ -210,20 +211,10 @@ fn describe_queue(queue: &QueueSelection) -> String {
     format!("{name} ({})", format_number(queue.ids.len() as u64))
 }
 
-/// Joins the first [`MAX_RECORDED_NAMES`] of `names`, and counts the others.
-fn abbreviated(mut names: Vec<String>) -> String {
-    let omitted = names.len().saturating_sub(MAX_RECORDED_NAMES);
-    names.truncate(MAX_RECORDED_NAMES);
-    match omitted {
-        0 => names.join(", "),
-        _ => format!("{} and {omitted} more", names.join(", ")),
-    }
-}
-
 /// Describes the selected rows for the audit log.
 fn describe_rows(selection: &EventSelection) -> String {
     let ids = selection.events.iter().map(|event| event.id.to_string());
-    format!("Events: {}", abbreviated(ids.unique().collect()))
+    format!("Events: {}", join_first(ids.unique(), MAX_RECORDED_NAMES))
 }
 
 /// Renders the one selected event for the confirmation page.

@@ -252,12 +252,8 @@ pub(crate) fn quote(topic: &str) -> String {
 
 /// [Quotes](quote) the first of `topics`, and counts the others.
 pub(crate) fn quote_list(topics: &[impl ToString]) -> String {
-    let first = topics.iter().take(MAX_NAMED);
-    let list = first.map(|topic| quote(&topic.to_string())).join(", ");
-    match topics.len().saturating_sub(MAX_NAMED) {
-        0 => list,
-        others => format!("{list} and {others} more"),
-    }
+    let quoted = topics.iter().map(|topic| quote(&topic.to_string()));
+    crate::text::join_first(quoted, MAX_NAMED)
 }
 
 /// Returns the problem that the rule of `method` for `pattern` never applies, but `earlier` does.

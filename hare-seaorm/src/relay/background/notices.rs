@@ -12,6 +12,7 @@ use crate::relay::options::DAY;
 use crate::relay::shared::context::RunContext;
 use crate::store::check::survey::Survey;
 use crate::store::inspect::leases::RelayLeases;
+use crate::text::join_first;
 
 /// The number of published events at which a relay without retention warns about growth.
 const GROWTH_WARNING_THRESHOLD: u64 = 1_000_000;
@@ -67,11 +68,7 @@ fn log_leases(context: &RunContext, held: &[RelayLeases]) {
     let events: u64 = held.iter().map(|held| held.events).sum();
     let remaining = held.iter().map(|held| held.ends_in);
     let max_remaining = remaining.max().unwrap_or_default();
-    let names: Vec<&str> = held.iter().map(|held| held.relay.as_str()).collect();
-    let mut relays = names[..names.len().min(MAX_LOGGED_RELAYS)].join(", ");
-    if names.len() > MAX_LOGGED_RELAYS {
-        relays += &format!(" and {} more", names.len() - MAX_LOGGED_RELAYS);
-    }
+    let relays = join_first(held.iter().map(|held| &held.relay), MAX_LOGGED_RELAYS);
     let ends_in_ms = u64::try_from(max_remaining.as_millis()).unwrap_or(u64::MAX);
     tracing::info!(
         name: "hare.events_held",
