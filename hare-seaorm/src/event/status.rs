@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::sea_query::{Condition, Expr, ExprTrait};
 
 use super::model::{OutboxEntity, OutboxEvent};
@@ -37,12 +38,15 @@ pub enum Status {
 impl Status {
     /// Returns the status that the event had when it was read.
     pub fn of<M: OutboxEvent>(event: &M) -> Self {
-        if event.published_at().is_some() {
-            Self::Published
-        } else if event.dead_lettered_at().is_some() {
-            Self::DeadLettered
-        } else {
-            Self::Pending
+        Self::from_times(event.published_at(), event.dead_lettered_at())
+    }
+
+    /// Returns the status of a row with this `published_at` and `dead_lettered_at`.
+    pub(crate) fn from_times(published: Option<DateTimeUtc>, dead: Option<DateTimeUtc>) -> Self {
+        match (published, dead) {
+            (Some(_), _) => Self::Published,
+            (None, Some(_)) => Self::DeadLettered,
+            (None, None) => Self::Pending,
         }
     }
 

@@ -329,18 +329,14 @@ fn list_columns(names: &TableNames, options: &ListOptions) -> Fragment {
 
 /// Decodes a row that has the [`LISTED_COLUMNS`] and, optionally, `payload`.
 pub(super) fn read_listed(row: &QueryResult) -> Result<ListedEvent, DbErr> {
-    let is_set = |column| Ok::<_, DbErr>(row.try_get::<Option<DateTimeUtc>>("", column)?.is_some());
+    let time = |column| row.try_get::<Option<DateTimeUtc>>("", column);
     Ok(ListedEvent {
         sequence: row.try_get("", "sequence")?,
         id: row.try_get("", "id")?,
         topic: row.try_get("", "topic")?,
         ordering_key: row.try_get("", "ordering_key")?,
         created_at: row.try_get("", "created_at")?,
-        status: match (is_set("published_at")?, is_set("dead_lettered_at")?) {
-            (true, _) => Status::Published,
-            (false, true) => Status::DeadLettered,
-            (false, false) => Status::Pending,
-        },
+        status: Status::from_times(time("published_at")?, time("dead_lettered_at")?),
         attempts: row.try_get("", "attempts")?,
         last_error: row.try_get("", "last_error")?,
         // Ignore errors. The query may not have selected the payload, and a payload that is not

@@ -160,11 +160,7 @@ fn decode_state(row: &QueryResult) -> Result<EventInSubscription, DbErr> {
     let dead_lettered_at = row.try_get("", "dead_lettered_at")?;
     Ok(EventInSubscription {
         subscription: row.try_get("", "name")?,
-        status: match (published_at, dead_lettered_at) {
-            (Some(_), _) => Status::Published,
-            (None, Some(_)) => Status::DeadLettered,
-            (None, None) => Status::Pending,
-        },
+        status: Status::from_times(published_at, dead_lettered_at),
         attempts: row.try_get("", "attempts")?,
         last_error: row.try_get("", "last_error")?,
         published_at,

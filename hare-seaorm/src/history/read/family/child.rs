@@ -16,6 +16,7 @@ use crate::history::change::keys::is_respelling;
 use crate::history::source::{history_table, is_in_history, table_names};
 use crate::history::warnings::warn_incomplete;
 use crate::json::write_value;
+use crate::sql::as_integer;
 use crate::store::history::{self as store, Direction, EventFilter, EventSearch, ParentField};
 
 const UNKNOWN_PARENT: &str = "some events lack the foreign key, so no family's history has them; \
@@ -175,14 +176,6 @@ fn shows_moves(entity: &AnyEntity, column: &Column) -> bool {
 
 /// Returns false for types whose equal values can have different JSON, such as decimals and times.
 fn has_one_spelling(value: &Value) -> bool {
-    use Value::{
-        BigInt, BigUnsigned, Bytes, Enum, Int, SmallInt, SmallUnsigned, TinyInt, TinyUnsigned,
-        Unsigned, Uuid,
-    };
-    matches!(value, TinyInt(_) | SmallInt(_) | Int(_) | BigInt(_))
-        || matches!(
-            value,
-            TinyUnsigned(_) | SmallUnsigned(_) | Unsigned(_) | BigUnsigned(_)
-        )
-        || matches!(value, Value::String(_) | Enum(_) | Uuid(_) | Bytes(_))
+    use Value::{Bytes, Enum, Uuid};
+    as_integer(value).is_some() || matches!(value, Value::String(_) | Enum(_) | Uuid(_) | Bytes(_))
 }
