@@ -48,10 +48,7 @@ impl Topics {
     pub(in crate::relay) fn filter(&self) -> TopicFilter {
         // If validation was skipped and a pattern is invalid, match no topic instead of every
         // topic.
-        self.parse().unwrap_or(TopicFilter {
-            included: Some(Vec::new()),
-            ..TopicFilter::default()
-        })
+        self.parse().unwrap_or(TopicFilter::including(Vec::new()))
     }
 }
 

@@ -15,7 +15,7 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::read::EventFilter;
 use crate::connection::Conn;
-use crate::json::{JsonText, write_string};
+use crate::json::JsonText;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, sql, table_sql};
 
@@ -56,9 +56,7 @@ fn filters(
         // The subquery is evaluated once, even in a cached plan.
         return vec![filter(sql!("{key} = (SELECT {start})", key, start))];
     }
-    let mut member = String::new();
-    write_string(&mut member, name);
-    member.push(':');
+    let member = format!("{}:", serde_json::json!(name));
     // This can match too much: `"user":1` also finds `"user":17`.
     let text = format!("{member}{}", value.as_str());
     let start = text_key(value.as_str());

@@ -15,7 +15,6 @@ use sea_orm::{DbBackend, DbErr};
 
 use super::read::EventFilter;
 use crate::connection::{Conn, backticked};
-use crate::json::write_string;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{Fragment, sql, table_sql};
 
@@ -78,8 +77,7 @@ impl<'a> ParentField<'a> {
     /// Returns a filter for the events of `label` that have the field under none of its names:
     /// neither this one nor `others`.
     pub(crate) fn missing_in(&self, label: &str, others: &[Self]) -> EventFilter {
-        let mut json = String::new();
-        write_string(&mut json, label);
+        let json = serde_json::json!(label).to_string();
         let fields = std::iter::once(self).chain(others);
         let conditions = fields.map(|field| field.equals(&field.current, &json));
         self.filter("model", &json, Fragment::joined(" AND ", conditions))

@@ -8,7 +8,7 @@ use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::connection::Conn;
-use crate::json::{JsonText, write_string};
+use crate::json::JsonText;
 use crate::store::run::{all, model};
 use crate::store::sql::table::TableNames;
 use crate::store::sql::{
@@ -134,11 +134,8 @@ pub(in crate::store) fn text_condition(
 
 /// Returns the condition that the payload of the event `o` has one of `labels` as a JSON string.
 pub(super) fn has_label(backend: DbBackend, labels: &[String]) -> Fragment {
-    let labels = labels.iter().map(|label| {
-        let mut json = String::new();
-        write_string(&mut json, label);
-        payload_contains(backend, &json)
-    });
+    let has = |label: &String| payload_contains(backend, &serde_json::json!(label).to_string());
+    let labels = labels.iter().map(has);
     sql!("({labels})", labels = Fragment::joined(" OR ", labels))
 }
 

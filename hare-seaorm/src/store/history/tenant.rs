@@ -6,7 +6,6 @@ use uuid::Uuid;
 use super::read::{EventFilter, payload_contains, position};
 use crate::connection::Conn;
 use crate::event::topics::TopicFilter;
-use crate::json::write_string;
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::sql::conventions::erased::TOMBSTONE;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
@@ -39,8 +38,7 @@ impl TenantSearch {
             let topics = and_topics(backend, "o.", &self.topics);
             conditions.push(sql!("(TRUE{topics})", topics));
         }
-        let (tenant, mut string) = (&self.tenant, String::new());
-        write_string(&mut string, tenant);
+        let (tenant, string) = (&self.tenant, serde_json::json!(self.tenant).to_string());
         for field in &self.fields {
             let values = [&string, &format!("{tenant},"), &format!("{tenant}}}")];
             conditions

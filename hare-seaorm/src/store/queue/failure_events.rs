@@ -161,10 +161,8 @@ pub(crate) fn is_rejection(error: &Error) -> bool {
 }
 
 fn pending_statement(names: &TableNames) -> Statement {
-    let failures = TopicFilter {
-        included: Some(vec![TopicPattern::Prefix(FAILURE_TOPIC_PREFIX.to_owned())]),
-        ..TopicFilter::default()
-    };
+    let prefix = TopicPattern::Prefix(FAILURE_TOPIC_PREFIX.to_owned());
+    let failures = TopicFilter::including(vec![prefix]);
     statement!(
         names,
         "SELECT o.sequence, payload FROM {table} AS o{event_join}\nWHERE {o_scope}{is_pending}{topics}",
