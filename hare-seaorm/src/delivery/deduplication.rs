@@ -4,11 +4,9 @@
 //! would acknowledge the second and drop it. Tested in `tests/subscriptions/deduplication.rs`
 //! and `tests/transports/deduplication.rs`.
 
-use std::collections::BTreeMap;
-
-use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use crate::event::find_header;
 use crate::outbox::OutboxEvent;
 
 /// The header that identifies one run of a replay. Its value is a UUID.
@@ -92,10 +90,5 @@ pub fn deduplication_id(event: &impl OutboxEvent) -> String {
 /// Returns the id of the replay that is delivering `event`, or `None` if the event has no valid
 /// replay id header.
 fn replay_id(event: &impl OutboxEvent) -> Option<Uuid> {
-    // Most events are not replayed. A substring search avoids parsing their headers.
-    if !event.headers().as_str().contains(REPLAY_ID_HEADER) {
-        return None;
-    }
-    let headers: BTreeMap<String, Box<RawValue>> = event.headers().parse().ok()?;
-    serde_json::from_str(headers.get(REPLAY_ID_HEADER)?.get()).ok()
+    serde_json::from_str(find_header(event.headers().as_str(), REPLAY_ID_HEADER)?).ok()
 }

@@ -4,11 +4,9 @@
 //! headers despite an allow-list. Any program can write an outbox, so a malformed value counts as
 //! absent.
 
-use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use serde_json::value::RawValue;
-
+use super::headers::find_header;
 use crate::json::JsonText;
 
 /// The header that contains the id of the event whose handler wrote this event.
@@ -41,12 +39,8 @@ pub(crate) fn depth(headers: &JsonText) -> u32 {
 
 /// Parses the value of a header. A number can be quoted, as it is after passing through a broker.
 pub(crate) fn parse_header<T: FromStr>(headers: &JsonText, name: &str) -> Option<T> {
-    // Most events have no cause. A substring search avoids parsing their headers.
-    if !headers.as_str().contains(name) {
-        return None;
-    }
-    let headers: BTreeMap<String, &RawValue> = serde_json::from_str(headers.as_str()).ok()?;
-    headers.get(name)?.get().trim_matches('"').parse().ok()
+    let json = find_header(headers.as_str(), name)?;
+    json.trim_matches('"').parse().ok()
 }
 
 #[cfg(test)]

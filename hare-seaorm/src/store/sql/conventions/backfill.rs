@@ -1,9 +1,8 @@
 //! The entry in `headers` that restricts an event to one subscription.
 
-use std::collections::BTreeMap;
-
-use serde_json::value::RawValue;
 use uuid::Uuid;
+
+use crate::event::find_header;
 
 /// The header that addresses a backfill's event to one subscription.
 ///
@@ -18,11 +17,7 @@ pub(crate) fn backfill_address(subscription_id: i64, event_id: Uuid) -> String {
 
 /// Returns the id of the only subscription that receives the event, if its headers name one.
 pub(crate) fn backfill_recipient(headers: &str, event_id: Uuid) -> Option<i64> {
-    if !headers.contains(BACKFILL_HEADER) {
-        return None;
-    }
-    let headers: BTreeMap<String, &RawValue> = serde_json::from_str(headers).ok()?;
-    let address: String = serde_json::from_str(headers.get(BACKFILL_HEADER)?.get()).ok()?;
+    let address: String = serde_json::from_str(find_header(headers, BACKFILL_HEADER)?).ok()?;
     let subscription_id = address.split_once('/')?.0.parse().ok()?;
     (address == backfill_address(subscription_id, event_id)).then_some(subscription_id)
 }
