@@ -1,8 +1,8 @@
 //! Generates the code for a custom outbox whose definition has been validated.
 //!
 //! SeaORM's macros refer to its prelude by unqualified names, so the output imports the prelude. It
-//! uses a glob import, so that the user's names take precedence. The impls are wrapped in a
-//! `const _` block and use absolute paths.
+//! uses a glob import, so that the user's names take precedence. The impls are wrapped in
+//! `const _` blocks, and use absolute paths or the imports of their own block.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};

@@ -124,11 +124,7 @@ impl CatchUp<'_> {
         let work = async {
             let scanned = scan.run().await;
             // A new revision makes relays drop their floors, which would delay the events.
-            scanned.and(
-                store
-                    .replace_topics(&scan.stored, &stored.patterns(), None)
-                    .await,
-            )
+            scanned.and(store.replace_topics(&scan.stored, &stored.patterns()).await)
         };
         let result = while_held(&queue, work).await;
         let counts = scan.counts;

@@ -6,7 +6,7 @@
 
 use std::str::FromStr;
 
-use super::headers::find_header;
+use super::stored_headers::find_header;
 use crate::json::JsonText;
 
 /// The header that contains the id of the event whose handler wrote this event.

@@ -16,6 +16,7 @@
 #[macro_export]
 macro_rules! unregistered_entity {
     ($table:literal, $model_ex:ident, $active_model_ex:ident $(, $($name_methods:tt)*)?) => {
+        #[automatically_derived]
         impl sea_orm::EntityName for Entity {
             fn table_name(&self) -> &'static str {
                 $table
@@ -23,18 +24,21 @@ macro_rules! unregistered_entity {
             $($($name_methods)*)?
         }
 
+        #[automatically_derived]
         impl sea_orm::Iden for Entity {
             fn unquoted(&self) -> &str {
                 $table
             }
         }
 
+        #[automatically_derived]
         impl sea_orm::IdenStatic for Entity {
             fn as_str(&self) -> &'static str {
                 $table
             }
         }
 
+        #[automatically_derived]
         impl sea_orm::EntityTrait for Entity {
             type Model = Model;
             type ModelEx = $model_ex;

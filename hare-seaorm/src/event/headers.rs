@@ -1,10 +1,7 @@
 //! Event headers: named JSON values that carry metadata alongside the payload.
 
-use std::collections::BTreeMap;
-
 use hashlink::LinkedHashMap;
 use serde::Serialize;
-use serde_json::value::RawValue;
 
 use super::transaction::TRANSACTION_ID_HEADER;
 use crate::error::Error;
@@ -103,16 +100,6 @@ impl std::fmt::Debug for Headers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.0.keys()).finish()
     }
-}
-
-/// Returns the JSON text of the header `name` in an event's stored `headers`.
-pub(crate) fn find_header<'h>(headers: &'h str, name: &str) -> Option<&'h str> {
-    // Most events lack the header. A substring search avoids parsing their headers.
-    if !headers.contains(name) {
-        return None;
-    }
-    let members: BTreeMap<String, &'h RawValue> = serde_json::from_str(headers).ok()?;
-    members.get(name).copied().map(RawValue::get)
 }
 
 /// Shortens `text` to 40 characters for an error message, adding `...` if it was longer.

@@ -21,6 +21,7 @@ pub(crate) mod retrying;
 pub(crate) mod routes;
 pub(crate) mod serialize;
 mod status;
+mod stored_headers;
 pub(crate) mod subscription;
 pub(crate) mod topics;
 pub(crate) mod transaction;
@@ -30,10 +31,11 @@ pub(crate) mod waits_for;
 pub(crate) use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};
 pub use dead_letter::{DeadLetter, DeadLetterFilter};
-pub(crate) use headers::{Headers, abbreviate, find_header};
+pub(crate) use headers::{Headers, abbreviate};
 pub use model::{OutboxEntity, OutboxEvent};
 pub use recorded::RecordedChanges;
 pub use status::Status;
+pub(crate) use stored_headers::find_header;
 
 /// The default memory budget of relays, replays and backfills, in bytes.
 pub(crate) const DEFAULT_MEMORY_BUDGET: usize = 64 * 1024 * 1024;

@@ -104,16 +104,15 @@ impl Store {
         .await
     }
 
-    /// Replaces the topics of a subscription, and stores its [pending copy](super::scheduled).
-    /// Does nothing if it has been changed or removed since `stored` was read.
+    /// Replaces the topics of a subscription. Does nothing if it has been changed or removed since
+    /// `stored` was read.
     pub(crate) async fn replace_topics(
         &self,
         stored: &StoredSubscription,
         topics: &[String],
-        copy: Option<String>,
     ) -> Result<(), Error> {
         let statement =
-            topics_statement(&self.names, stored.id, stored.revision, topics, copy, false);
+            topics_statement(&self.names, stored.id, stored.revision, topics, None, false);
         self.execute("changing a subscription", statement)
             .await
             .map(drop)
