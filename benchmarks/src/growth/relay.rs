@@ -142,7 +142,7 @@ impl Counter {
         }
     }
 
-    /// Times `relay` from its start until it has delivered `events` events and stopped. The
+    /// Starts `relay`, and then times it until it has delivered `events` events and stopped. The
     /// [count](Bench::count) of `settled` must then be the same.
     pub async fn drain(
         &self,

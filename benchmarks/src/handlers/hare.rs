@@ -93,7 +93,8 @@ fn delivery(handler: Handler) -> impl OutboxDelivery {
 #[async_trait::async_trait]
 impl Client for HareClient {
     async fn reset(&self, handlers: &[Handler]) -> Result<(), BoxError> {
-        for table in [OUTBOX, DELIVERIES, "hare_subscription"] {
+        // A horizon of an earlier scenario would make the first subscription list its topics.
+        for table in [OUTBOX, DELIVERIES, "hare_subscription", "hare_horizon"] {
             backlog::truncate(&self.db, table).await?;
         }
         if self.mode == Mode::Subscriptions {
