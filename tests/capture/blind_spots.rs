@@ -305,9 +305,10 @@ async fn a_parent_table_that_the_role_cannot_see_is_a_problem(t: Market) {
         let problems = check(&role.db, "shop.Volume").await.problems().concat();
         reported.push(problems.contains("cannot see `shelf`"));
     }
+    // If the server also hides the key's actions from this role, that is a warning instead.
+    let sees_actions = role.sees_key_actions().await;
     role.drop().await;
-    // MariaDB also hides the key's actions from this role, which is a warning.
-    assert_eq!(reported, [t.backend == Backend::MySql, false]);
+    assert_eq!(reported, [sees_actions, false]);
 }
 
 #[on_backends(mariadb, mysql)]

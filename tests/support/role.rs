@@ -1,6 +1,6 @@
 //! Database roles with limited privileges.
 
-use sea_orm::{ConnectOptions, Database, DatabaseConnection};
+use sea_orm::{ConnectOptions, ConnectionTrait, Database, DatabaseConnection, Statement};
 
 use crate::{Backend, TestDb, unique_name};
 
@@ -47,6 +47,18 @@ impl<'t> Role<'t> {
             script += &format!("; GRANT {privilege} TO {name}");
         }
         self.t.execute(&script).await;
+    }
+
+    /// Returns whether the server shows this role the actions of its tables' foreign keys. MariaDB
+    /// 10.11 needs a privilege on the database for that, and 11.8 only one to write the table.
+    pub async fn sees_key_actions(&self) -> bool {
+        if self.t.backend != Backend::MariaDb {
+            return true;
+        }
+        let sql = "SELECT 1 FROM information_schema.referential_constraints \
+            WHERE constraint_schema = DATABASE()";
+        let query = Statement::from_string(self.db.get_database_backend(), sql);
+        self.db.query_one_raw(query).await.unwrap().is_some()
     }
 
     pub async fn drop(self) {

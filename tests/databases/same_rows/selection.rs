@@ -282,9 +282,10 @@ async fn a_write_that_depends_on_the_order_of_an_index_keeps_that_order(t: TestD
 
 #[on_backends(mariadb, mysql)]
 async fn a_filter_can_read_the_catalog(t: TestDb) {
-    t.execute("CREATE VIEW engine AS SELECT table_name AS name FROM information_schema.tables")
-        .await;
+    // On MariaDB 11.8, reading other databases would fail the write while another test runs DDL.
     let tables = "information_schema.tables WHERE table_schema = DATABASE()";
+    let view = format!("CREATE VIEW engine AS SELECT table_name AS name FROM {tables}");
+    t.execute(&view).await;
     for_each_case(&t, Schema::Children, async |case| {
         for source in [tables, "engine WHERE name = 'hare_outbox'"] {
             case.fill(3).await;

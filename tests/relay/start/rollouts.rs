@@ -99,7 +99,7 @@ async fn the_kind_of_pool_does_not_matter_if_its_role_cannot_write(t: TestDb) {
     let writer = relay(&role.db, MemoryDelivery::new());
     match t.backend {
         Backend::Postgres => assert_error(writer.start().await, &["UncapturedParent"]),
-        Backend::MySql => assert_error(writer.start().await, &["HiddenParent"]),
+        _ if role.sees_key_actions().await => assert_error(writer.start().await, &["HiddenParent"]),
         _ => assert!(warnings(&role.db).await.contains("grant `REFERENCES`")),
     }
     role.drop().await;
