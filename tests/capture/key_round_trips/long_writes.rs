@@ -1,6 +1,6 @@
 //! A write with a long list of keys passes its values through user variables.
 
-use chrono::NaiveDateTime;
+use chrono::{NaiveDateTime, NaiveTime};
 use hare_seaorm::Connection;
 use hare_seaorm_tests::{TestDb, numbers, on_backends};
 use sea_orm::prelude::{DateTimeUtc, Decimal, Uuid};
@@ -50,7 +50,8 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
     let time: DateTimeUtc = "2026-12-24T08:00:00.123456Z".parse().unwrap();
     let midnight = NaiveDateTime::from(time.date_naive());
     let exact: Decimal = "12345678.12345678901234567891".parse().unwrap();
-    let cases: [(&str, &str, Value); 26] = [
+    let date_like = |text: &str| Value::from(text.parse::<NaiveTime>().unwrap());
+    let cases: [(&str, &str, Value); 28] = [
         ("words", "?", "it's a \\ \0 ? é 🐇".into()),
         ("words", "?", "".into()),
         ("words", "?", Value::String(None)),
@@ -62,6 +63,8 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         ("words", "?", time.date_naive().into()),
         ("words", "?", midnight.into()),
         ("words", "?", midnight.time().into()),
+        ("words", "?", date_like("01:02:03")),
+        ("words", "?", date_like("10:11:12.123456")),
         ("exact", "? + 0", midnight.date().into()),
         ("words", "'2026-12-24T00:00' = ?", midnight.into()),
         ("bytes", "?", vec![0_u8, 0xff, b'\''].into()),

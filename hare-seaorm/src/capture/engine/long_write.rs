@@ -77,7 +77,12 @@ fn statements(sql: Fragment) -> (Statement, String) {
 /// Returns the placeholder for `value`. A user variable holds a date or a time as text.
 fn placeholder(value: &Value) -> &str {
     const DATE: &str = "CAST(? AS DATE)";
-    const TIME: [&str; 2] = ["CAST(? AS TIME)", "CAST(? AS TIME(6))"];
+    // MySQL would first try to read a parameter of type `TIME` as a date, so that `01:02:03` became
+    // midnight of 3 February 2001. The inner cast keeps the parameter a string.
+    const TIME: [&str; 2] = [
+        "CAST(CAST(? AS CHAR) AS TIME)",
+        "CAST(CAST(? AS CHAR) AS TIME(6))",
+    ];
     const DATETIME: [&str; 2] = ["CAST(? AS DATETIME)", "CAST(? AS DATETIME(6))"];
     let with_fraction = |casts: [_; 2], nanoseconds: u32| casts[usize::from(nanoseconds >= 1_000)];
     match value {
