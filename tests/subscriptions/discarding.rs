@@ -272,6 +272,8 @@ async fn flush_and_disconnect(t: &TestDb, relay: &OutboxRelay, command: &str, se
                  AND ID <> CONNECTION_ID() AND INFO LIKE '%{command} %hare_delivery%'",
                 t.backend.processlist()
             );
+            // The server can report a lock wait before it lists the statement.
+            eventually(async || !t.rows(&waiting).await.is_empty()).await;
             let id: i64 = t.rows(&waiting).await[0].try_get_by_index(0).unwrap();
             t.execute(&format!("KILL {id}")).await;
         }
