@@ -5,7 +5,7 @@ use hare_seaorm::Connection;
 use hare_seaorm_tests::{TestDb, numbers, on_backends};
 use sea_orm::prelude::{DateTimeUtc, Decimal, Uuid};
 use sea_orm::sea_query::{Expr, Query, UpdateStatement};
-use sea_orm::{ConnectionTrait, DbErr, SqlErr, TransactionTrait, Value};
+use sea_orm::{ConnectionTrait, DbErr, ExprTrait, SqlErr, TransactionTrait, Value};
 
 use super::entity;
 
@@ -51,7 +51,7 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
     let midnight = NaiveDateTime::from(time.date_naive());
     let exact: Decimal = "12345678.12345678901234567891".parse().unwrap();
     let date_like = |text: &str| Value::from(text.parse::<NaiveTime>().unwrap());
-    let cases: [(&str, &str, Value); 28] = [
+    let cases: [(&str, &str, Value); 29] = [
         ("words", "?", "it's a \\ \0 ? é 🐇".into()),
         ("words", "?", "".into()),
         ("words", "?", Value::String(None)),
@@ -64,7 +64,11 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         ("words", "?", midnight.into()),
         ("words", "?", midnight.time().into()),
         ("words", "?", date_like("01:02:03")),
-        ("words", "?", date_like("10:11:12.123456")),
+        (
+            "moment",
+            "TIMESTAMP('2026-01-01', ?)",
+            date_like("10:11:12.123456"),
+        ),
         ("exact", "? + 0", midnight.date().into()),
         ("words", "'2026-12-24T00:00' = ?", midnight.into()),
         ("bytes", "?", vec![0_u8, 0xff, b'\''].into()),
@@ -72,6 +76,11 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         ("bytes", "?", "é".into()),
         ("exact", "? * 3", exact.into()),
         ("exact", "? + 1", true.into()),
+        (
+            "exact",
+            "CAST(1 AS DECIMAL(40, 20)) + ?",
+            exact.to_string().into(),
+        ),
         ("real_number", "?", 0.1_f32.into()),
         ("real_number", "? / 3", 1e-300_f64.into()),
         ("moment", "?", time.into()),
@@ -84,8 +93,15 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
     // One connection runs all cases, so each variable has had another type before.
     let capturing = Connection::new(t.another_pool(1).await);
     let mut differences = Vec::new();
-    for (column, sql, value) in cases.iter().chain(cases.iter().rev()) {
-        let update = update(column, Expr::cust_with_values(*sql, [value.clone()]));
+    // With a long filter, simple values become literals instead of variables.
+    let forward = cases.iter().map(|case| (case, false));
+    let backward = cases.iter().rev().map(|case| (case, false));
+    let filtered = cases.iter().map(|case| (case, true));
+    for ((column, sql, value), has_long_filter) in forward.chain(backward).chain(filtered) {
+        let mut update = update(column, Expr::cust_with_values(*sql, [value.clone()]));
+        if has_long_filter {
+            update.and_where(Expr::col("label").is_in(0..100));
+        }
         let plain = outcome(&t, &t.another_pool(1).await, &update, column).await;
         assert!(plain.is_ok(), "{column} = {sql} with {value:?}");
         let captured = outcome(&t, &capturing, &update, column).await;

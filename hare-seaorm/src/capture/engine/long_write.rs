@@ -39,7 +39,7 @@ fn statements(sql: Fragment) -> (Statement, String) {
     // The caller's filter can have a long list too, and each value would need a variable. A few
     // values stay out of the text, which a syntax error quotes.
     let sql = match sql.parameters().len() > MAX_CACHED_VALUES {
-        true => sql.with_simple_values_inline(DbBackend::MySql),
+        true => sql.with_exact_values_inline(),
         false => sql,
     };
     let (text, values) = sql.into_parts();
@@ -77,8 +77,8 @@ fn statements(sql: Fragment) -> (Statement, String) {
 /// Returns the placeholder for `value`. A user variable holds a date or a time as text.
 fn placeholder(value: &Value) -> &str {
     const DATE: &str = "CAST(? AS DATE)";
-    // MySQL would first try to read a parameter of type `TIME` as a date, so that `01:02:03` became
-    // midnight of 3 February 2001. The inner cast keeps the parameter a string.
+    // MySQL would first try to read the operand of this cast as a date, so that `01:02:03` became
+    // midnight. The inner cast keeps the parameter a string.
     const TIME: [&str; 2] = [
         "CAST(CAST(? AS CHAR) AS TIME)",
         "CAST(CAST(? AS CHAR) AS TIME(6))",

@@ -11,6 +11,15 @@ impl Fragment {
         self.with_literals(|value| simple_literal(value, backend))
     }
 
+    /// Like [`with_simple_values_inline`](Self::with_simple_values_inline), for a user's statement
+    /// on MySQL. Numeric text stays bound, because arithmetic would round its literal to a double.
+    pub(crate) fn with_exact_values_inline(self) -> Self {
+        self.with_literals(|value| match value {
+            Value::String(Some(text)) if text.trim().parse::<f64>().is_ok() => None,
+            _ => simple_literal(value, DbBackend::MySql),
+        })
+    }
+
     /// Like [`with_simple_values_inline`](Self::with_simple_values_inline), for a list of keys.
     /// Only a column is compared with them, so their own collation and type matter less.
     pub(crate) fn with_keys_inline(self, backend: DbBackend) -> Self {
