@@ -267,13 +267,18 @@ async fn flush_and_disconnect(t: &TestDb, relay: &OutboxRelay, command: &str, se
             )
             .await;
         } else {
-            let waiting = format!(
-                "SELECT CAST(ID AS SIGNED) FROM {} WHERE DB = DATABASE() \
-                 AND ID <> CONNECTION_ID() AND INFO LIKE '%{command} %hare_delivery%'",
-                t.backend.processlist()
-            );
-            // The server can report a lock wait before it lists the statement.
-            eventually(async || !t.rows(&waiting).await.is_empty()).await;
+            // MySQL 8.0 does not list the text of a prepared statement that runs again.
+            let waiting = match t.backend {
+                Backend::MySql => "SELECT CAST(processlist_id AS SIGNED) \
+                    FROM performance_schema.threads WHERE processlist_db = DATABASE() AND thread_id \
+                    IN (SELECT requesting_thread_id FROM performance_schema.data_lock_waits)"
+                    .to_owned(),
+                _ => format!(
+                    "SELECT CAST(ID AS SIGNED) FROM {} WHERE DB = DATABASE() \
+                     AND ID <> CONNECTION_ID() AND INFO LIKE '%{command} %hare_delivery%'",
+                    t.backend.processlist()
+                ),
+            };
             let id: i64 = t.rows(&waiting).await[0].try_get_by_index(0).unwrap();
             t.execute(&format!("KILL {id}")).await;
         }
