@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use hare_seaorm::Connection;
 use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends};
-use sea_orm::sea_query::{Expr, Query};
-use sea_orm::{ConnectionTrait, DatabaseConnection, DbBackend, Statement, Value};
+use sea_orm::sea_query::{CaseStatement, Expr, Query};
+use sea_orm::{
+    ConnectOptions, ConnectionTrait, Database, DatabaseConnection, DbBackend, ExprTrait, Statement,
+};
 
 use super::entity;
 
@@ -37,17 +39,6 @@ async fn delete(db: &Connection, table: &'static str, filter: &str) -> usize {
     count.try_into().unwrap()
 }
 
-/// Counts the `OR`s of a statement, including those of SQL that it binds as text.
-fn count_alternatives(statement: &Statement) -> usize {
-    let values = statement.values.iter().flat_map(|values| &values.0);
-    let texts = values.filter_map(|value| match value {
-        Value::String(text) => text.as_deref(),
-        _ => None,
-    });
-    let texts = texts.chain([statement.sql.as_str()]);
-    texts.map(|text| text.matches(" OR ").count()).sum()
-}
-
 /// The servers test a row against each alternative in turn, so one per key takes quadratic time.
 async fn assert_few_alternatives(t: &TestDb, character_set: &str) {
     const ROWS: usize = 2_000;
@@ -62,7 +53,10 @@ async fn assert_few_alternatives(t: &TestDb, character_set: &str) {
     let max_alternatives = Arc::new(AtomicUsize::new(0));
     let seen = Arc::clone(&max_alternatives);
     pool.set_metric_callback(move |info| {
-        seen.fetch_max(count_alternatives(info.statement), Ordering::Relaxed);
+        seen.fetch_max(
+            info.statement.sql.matches(" OR ").count(),
+            Ordering::Relaxed,
+        );
     });
     let db = Connection::new(pool);
     assert_eq!(update(&db, "word", "1", "n = 0").await, ROWS);
@@ -82,6 +76,13 @@ async fn an_accent_in_a_utf8mb4_key_adds_no_alternative_per_row(t: TestDb) {
 #[on_backends(mariadb, mysql)]
 async fn an_accent_in_a_latin1_key_adds_no_alternative_per_row(t: TestDb) {
     assert_few_alternatives(&t, "latin1").await;
+}
+
+/// Returns a pool of one connection. Unlike the other test pools, it has sqlx's default cache.
+async fn default_pool(t: &TestDb) -> DatabaseConnection {
+    let mut options = ConnectOptions::new(&t.url);
+    options.max_connections(1).sqlx_logging(false);
+    Database::connect(options).await.unwrap()
 }
 
 /// Checks the server's memory for the only connection of `pool`.
@@ -118,13 +119,33 @@ async fn create_grid(t: &TestDb, table: &str, rows: usize) {
 async fn a_connection_holds_little_memory_after_different_large_updates(t: TestDb) {
     const ROWS: usize = 10_000;
     create_grid(&t, "tile", ROWS).await;
-    let pool = t.another_pool(1).await;
+    let pool = default_pool(&t).await;
     let db = Connection::new(pool.clone());
     for step in 1..=6 {
         let value = format!("n + {step}");
         assert_eq!(update(&db, "tile", &value, "label > 0").await, ROWS);
     }
     assert_eq!(t.count("hare_outbox").await, 6 * ROWS as i64);
+    assert_little_memory(&t, &pool).await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_connection_holds_little_memory_after_updates_with_different_nulls(t: TestDb) {
+    const ROWS: i32 = 100;
+    create_grid(&t, "tile", ROWS as usize).await;
+    t.execute("ALTER TABLE tile ADD note text").await;
+    let pool = default_pool(&t).await;
+    let db = Connection::new(pool.clone());
+    for round in 2..42 {
+        let note = (1..=1_000).fold(CaseStatement::new(), |cases, label| {
+            let note = (label % round != 0).then_some("it's");
+            cases.case(Expr::col("label").eq(label), note)
+        });
+        let update = Query::update().table("tile").value("note", note).take();
+        db.execute(&update).await.unwrap();
+        let nulls = t.count("tile WHERE note IS NULL").await;
+        assert_eq!(nulls, i64::from(ROWS / round));
+    }
     assert_little_memory(&t, &pool).await;
 }
 
@@ -138,7 +159,7 @@ async fn write_many_sizes(t: &TestDb, table: &'static str) {
          FOREIGN KEY (x, y) REFERENCES {table} (x, y) ON DELETE CASCADE)"
     ))
     .await;
-    let pool = t.another_pool(1).await;
+    let pool = default_pool(t).await;
     let db = Connection::new(pool.clone());
     let (mut last_label, mut events) = (0, 0);
     for (step, size) in sizes.into_iter().enumerate() {

@@ -1,17 +1,19 @@
-//! A write with a long list of keys passes its values through user variables.
+//! A write with a long list of keys binds the application's values as SeaORM does.
 
 use chrono::{NaiveDateTime, NaiveTime};
 use hare_seaorm::Connection;
-use hare_seaorm_tests::{TestDb, numbers, on_backends};
+use hare_seaorm_tests::{Backend, TestDb, numbers, on_backends};
 use sea_orm::prelude::{DateTimeUtc, Decimal, Uuid};
 use sea_orm::sea_query::{Expr, Query, UpdateStatement};
-use sea_orm::{ConnectionTrait, DbErr, ExprTrait, SqlErr, TransactionTrait, Value};
+use sea_orm::{
+    ConnectionTrait, DbBackend, DbErr, ExprTrait, SqlErr, Statement, TransactionTrait, Value,
+};
 
 use super::entity;
 
 entity!(sample, "sample", "after", (id: i32));
 
-const ROWS: usize = 70;
+const ROWS: usize = 65;
 
 fn update(column: &'static str, value: Expr) -> UpdateStatement {
     Query::update().table("sample").value(column, value).take()
@@ -51,7 +53,7 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
     let midnight = NaiveDateTime::from(time.date_naive());
     let exact: Decimal = "12345678.12345678901234567891".parse().unwrap();
     let date_like = |text: &str| Value::from(text.parse::<NaiveTime>().unwrap());
-    let cases: [(&str, &str, Value); 29] = [
+    let cases: [(&str, &str, Value); 32] = [
         ("words", "?", "it's a \\ \0 ? é 🐇".into()),
         ("words", "?", "".into()),
         ("words", "?", Value::String(None)),
@@ -62,6 +64,9 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         ("words", "?", exact.into()),
         ("words", "?", time.date_naive().into()),
         ("words", "?", midnight.into()),
+        ("words", "?", time.into()),
+        ("words", "CONCAT(?)", time.time().into()),
+        ("words", "LENGTH(?)", time.naive_utc().into()),
         ("words", "?", midnight.time().into()),
         ("words", "?", date_like("01:02:03")),
         (
@@ -90,20 +95,16 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         ("document", "?", serde_json::json!({"a": ["é", 1]}).into()),
         ("document", "JSON_ARRAY(?)", 1.5_f64.into()),
     ];
-    // One connection runs all cases, so each variable has had another type before.
-    let capturing = Connection::new(t.another_pool(1).await);
     let mut differences = Vec::new();
-    // With a long filter, simple values become literals instead of variables.
-    let forward = cases.iter().map(|case| (case, false));
-    let backward = cases.iter().rev().map(|case| (case, false));
-    let filtered = cases.iter().map(|case| (case, true));
-    for ((column, sql, value), has_long_filter) in forward.chain(backward).chain(filtered) {
+    let cases = cases.iter().flat_map(|case| [(case, false), (case, true)]);
+    for ((column, sql, value), has_long_filter) in cases {
         let mut update = update(column, Expr::cust_with_values(*sql, [value.clone()]));
         if has_long_filter {
             update.and_where(Expr::col("label").is_in(0..100));
         }
         let plain = outcome(&t, &t.another_pool(1).await, &update, column).await;
         assert!(plain.is_ok(), "{column} = {sql} with {value:?}");
+        let capturing = Connection::new(t.another_pool(1).await);
         let captured = outcome(&t, &capturing, &update, column).await;
         let events = t.take_events().await.len();
         if (&captured, events) != (&plain, ROWS) {
@@ -113,6 +114,53 @@ async fn each_type_of_value_is_stored_as_without_capture(t: TestDb) {
         }
     }
     assert!(differences.is_empty(), "{differences:#?}");
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_unsigned_value_stays_unsigned_beside_a_long_filter(t: TestDb) {
+    create_table(&t).await;
+    t.execute("UPDATE sample SET n = 7").await;
+    let mut update = update("n", Expr::col("n").sub(9_u32));
+    update.and_where(Expr::col("label").is_in(0..100));
+    let capturing = Connection::new(t.db.clone());
+    for result in [
+        t.db.execute(&update).await,
+        capturing.execute(&update).await,
+    ] {
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains("1690"), "{error}");
+    }
+    assert_eq!(t.count("sample WHERE n = 7").await, ROWS as i64);
+}
+
+#[on_backends(mysql)]
+async fn a_long_filter_can_compare_a_uuid_with_text(t: TestDb) {
+    create_table(&t).await;
+    t.execute("UPDATE sample SET words = 'a'").await;
+    let mut update = update("exact", Expr::val(1));
+    update.and_where(Expr::col("label").is_in(0..100));
+    update.and_where(Expr::col("words").ne(Uuid::max()));
+    let plain = outcome(&t, &t.another_pool(1).await, &update, "exact").await;
+    assert_eq!(plain.as_ref().unwrap().0, ROWS as u64);
+    let capturing = Connection::new(t.db.clone());
+    assert_eq!(outcome(&t, &capturing, &update, "exact").await, plain);
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_failed_write_leaves_no_value_in_the_session(t: TestDb) {
+    create_table(&t).await;
+    let pool = t.another_pool(1).await;
+    let mut update = update("words", Expr::val("it's secret"));
+    update.value("label", 1);
+    let capturing = Connection::new(pool.clone());
+    capturing.execute(&update).await.unwrap_err();
+    let variables = match t.backend {
+        Backend::MariaDb => "information_schema.user_variables WHERE TRUE",
+        _ => "performance_schema.user_variables_by_thread WHERE thread_id = PS_CURRENT_THREAD_ID()",
+    };
+    let sql = format!("SELECT 1 FROM {variables} AND variable_value LIKE '%secret%'");
+    let found = pool.query_all_raw(Statement::from_string(DbBackend::MySql, sql));
+    assert_eq!(found.await.unwrap().len(), 0);
 }
 
 #[on_backends(mariadb, mysql)]

@@ -11,6 +11,7 @@ mod last_ids;
 mod program;
 mod run;
 mod session;
+mod sizes;
 mod tables;
 
 use std::cell::RefCell;

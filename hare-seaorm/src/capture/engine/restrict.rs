@@ -3,7 +3,7 @@
 use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{DbBackend, DbErr, Value};
 
-use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, scalar_or_tuple, too_many_keys};
+use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, padded, scalar_or_tuple, too_many_keys};
 use super::long_write::MAX_CACHED_VALUES;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
@@ -42,29 +42,30 @@ pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, mut rows: Vec<Exp
         sql.push("))");
         return sql;
     }
-    let values = rows.len() * columns.len();
+    let width = columns.len();
     let columns = scalar_or_tuple(columns);
-    if backend != DbBackend::MySql || values <= MAX_CACHED_VALUES {
+    if backend != DbBackend::MySql || rows.len().next_power_of_two() * width < MIN_JOINED_VALUES {
         return render(matches_any(backend, &columns, rows).into());
     }
     // A list that is not cached needs no padding.
-    let second_half = (values >= MIN_JOINED_VALUES).then(|| rows.split_off(rows.len() / 2));
-    let lists = std::iter::once(rows).chain(second_half);
+    if rows.len() * width <= MAX_CACHED_VALUES {
+        rows = padded(rows, backend);
+    }
+    let second_half = rows.split_off(rows.len() / 2);
     Fragment::joined(
         " OR ",
-        lists.map(|rows| render(columns.clone().is_in(rows))),
+        [rows, second_half].map(|rows| render(columns.clone().is_in(rows))),
     )
 }
 
-/// Returns `restrict(is_locked)`. The keys become literals if the statement is for a
-/// [long write](super::long_write), or would exceed the bind limit.
+/// Returns `restrict(is_locked)`. The keys become literals if the statement would exceed the bind
+/// limit.
 ///
 /// # Errors
 /// Fails if the statement still exceeds the limit.
 pub(super) fn within_bind_limit(
     table: &TableName,
     is_locked: Fragment,
-    is_long: bool,
     backend: DbBackend,
     restrict: impl Fn(Fragment) -> Clauses,
 ) -> Result<Clauses, Error> {
@@ -72,8 +73,7 @@ pub(super) fn within_bind_limit(
         let restricted = restrict(is_locked);
         (restricted.parameter_count() <= bind_limit(backend)).then_some(restricted)
     };
-    let bound = (!is_long).then(|| fitting(is_locked.clone())).flatten();
-    bound
+    fitting(is_locked.clone())
         .or_else(|| fitting(is_locked.with_keys_inline(backend)))
         .ok_or_else(|| too_many_keys(table))
 }
@@ -81,7 +81,7 @@ pub(super) fn within_bind_limit(
 /// Returns true if `sql` exceeds MySQL's `max_allowed_packet`. The server would close the
 /// connection.
 pub(super) async fn exceeds_packet(conn: Conn<'_>, sql: &Fragment) -> Result<bool, DbErr> {
-    // These sizes allow for the overhead, and for a long write, which binds its text as a value.
+    // These sizes allow for the protocol's overhead.
     let value_bytes = sql.parameters().iter().map(|value| match value {
         Value::String(Some(text)) => 16 + text.len(),
         Value::Bytes(Some(bytes)) => 16 + bytes.len(),

@@ -20,7 +20,7 @@ use super::scope::{Counts, Failure, Mismatch, Scope};
 use super::write::Write;
 use crate::capture::data::{Operation, TableName};
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
-use crate::connection::{Conn, LastResultUse, MysqlIndex, backticked};
+use crate::connection::{Conn, MysqlIndex, backticked};
 use crate::error::{Error, ErrorClass};
 use crate::sql::Fragment;
 use crate::store::write::insert::bind_limit;
@@ -50,7 +50,7 @@ pub(super) struct LockedWrite<'a> {
     read: ReadFacts,
     pub(super) scope: Scope,
     /// Whether the statement is a [long write](long_write).
-    pub(super) is_long: bool,
+    is_long: bool,
     /// The caller's statement, at the time of the read.
     pub(super) clauses: Clauses,
 }
@@ -86,11 +86,9 @@ impl<'a> Selection<'a> {
             Path::Locked(scope, _) => scope,
             _ => Scope::Original,
         };
-        // The session has to see a call of `LAST_INSERT_ID`, and the caller its result.
         let is_long = is_mysql
             && scope != Scope::Original
-            && self.rows as usize * self.key.len().max(1) > MAX_CACHED_VALUES
-            && LastResultUse::of(self.write.body.as_str(), facts.backend) == Default::default();
+            && self.rows as usize * self.key.len().max(1) > MAX_CACHED_VALUES;
         Ok(LockedWrite {
             is_long,
             selection: self,
@@ -218,7 +216,7 @@ impl LockedWrite<'_> {
         let backend = facts.backend;
         let is_locked = row_list(backend, columns, keys);
         let restrict = |is_locked| restrict(&clauses, is_locked, access, backend);
-        within_bind_limit(facts.table, is_locked, self.is_long, backend, restrict)
+        within_bind_limit(facts.table, is_locked, backend, restrict)
     }
 
     fn access(&self) -> Access {
@@ -247,9 +245,10 @@ impl LockedWrite<'_> {
         sql: Fragment,
     ) -> Result<ExecResult, Failure> {
         self.check_size(conn, &sql).await?;
+        let statement = sql.into_statement(conn.backend());
         let result = match self.is_long {
-            true => long_write::execute(conn, sql).await,
-            false => conn.execute_raw(sql.into_statement(conn.backend())).await,
+            true => long_write::execute(conn, statement).await,
+            false => conn.execute_raw(statement).await,
         };
         result.map_err(|error| self.failure(error))
     }

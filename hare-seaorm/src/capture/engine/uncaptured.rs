@@ -324,7 +324,7 @@ fn restrict_with_nulls(
         Fragment::joined(" OR ", nulls.chain([list])).parenthesized()
     });
     let lists = Fragment::joined(" AND ", lists);
-    within_bind_limit(table, lists, write.is_long, backend, |lists| {
+    within_bind_limit(table, lists, backend, |lists| {
         let mut restricted = clauses.clone();
         restricted.filter.and(lists);
         restricted

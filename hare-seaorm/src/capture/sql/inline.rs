@@ -1,4 +1,7 @@
 //! Replaces parameters with literals, for a statement that would bind too many values.
+//!
+//! Only the library's own values may be replaced. A literal can have another type than its
+//! parameter, which would change the result of the application's expressions.
 
 use sea_orm::{DbBackend, Value};
 
@@ -9,15 +12,6 @@ impl Fragment {
     /// Replaces each parameter with a literal, if that needs no escaping and has the same meaning.
     pub(crate) fn with_simple_values_inline(self, backend: DbBackend) -> Self {
         self.with_literals(|value| simple_literal(value, backend))
-    }
-
-    /// Like [`with_simple_values_inline`](Self::with_simple_values_inline), for a user's statement
-    /// on MySQL. Numeric text stays bound, because arithmetic would round its literal to a double.
-    pub(crate) fn with_exact_values_inline(self) -> Self {
-        self.with_literals(|value| match value {
-            Value::String(Some(text)) if text.trim().parse::<f64>().is_ok() => None,
-            _ => simple_literal(value, DbBackend::MySql),
-        })
     }
 
     /// Like [`with_simple_values_inline`](Self::with_simple_values_inline), for a list of keys.

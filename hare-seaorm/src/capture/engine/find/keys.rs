@@ -6,7 +6,8 @@
 //!
 //! On MariaDB and MySQL, each length of a list makes another prepared statement. sqlx caches 100 of
 //! them per connection, and the server needs up to 2 KB for each parameter. Lists are therefore
-//! [short](values_per_list) and [padded](padded), except those of `engine/long_write.rs`.
+//! [padded](padded), and those of lookups are [short](values_per_list). `engine/long_write.rs`
+//! evicts the longest lists of writes.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
