@@ -123,4 +123,6 @@ fixtures! {
     DumpsSinceBb662d8: "bb662d8";
     /// The dumps that have a resend, and subscriptions that were changed in a transaction.
     DumpsSince51837c5: "51837c5";
+    /// The dumps that have tenants, disabled subscriptions, positions and header indexes.
+    DumpsSince54dcd03: "54dcd03";
 }

@@ -31,7 +31,7 @@ const LINKS: [(&str, &str, Option<&str>); 9] = [
 ];
 
 /// Serves a dashboard for `tables`, and returns its URL and a client.
-async fn serve<const N: usize>(t: &TestDb, tables: [&str; N]) -> (String, Client) {
+pub(crate) async fn serve<const N: usize>(t: &TestDb, tables: [&str; N]) -> (String, Client) {
     let dashboard = Dashboard::new(t.db.clone())
         .tables(tables)
         .operator(|_| Some("bob".to_owned()));

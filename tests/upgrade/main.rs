@@ -16,6 +16,7 @@ mod stored_life_cycle;
 mod stored_resends;
 mod stored_schedule_keys;
 mod stored_subscriptions;
+mod stored_tenants;
 mod stored_triggers;
 mod subscriptions;
 #[path = "../released/src/tables.rs"]

@@ -35,6 +35,7 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
     crate::transactions::fill(db).await?;
     crate::failures::fill(db).await?;
     crate::resends::fill(db).await?;
+    crate::tenants::fill(db).await?;
     leased(db).await
 }
 

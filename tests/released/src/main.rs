@@ -9,6 +9,7 @@ mod operations;
 mod resends;
 mod subscriptions;
 mod tables;
+mod tenants;
 mod transactions;
 
 use std::error::Error;
@@ -16,7 +17,7 @@ use std::error::Error;
 use sea_orm::{ConnectionTrait, Database, DatabaseConnection, Schema};
 use sea_orm_migration::SchemaManager;
 
-use tables::{fine, hold, loan, parcel, patron, reader, renewal};
+use tables::{booking, export, fine, hold, loan, parcel, patron, reader, renewal};
 
 type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
 
@@ -28,6 +29,8 @@ async fn create_tables(db: &DatabaseConnection) -> Outcome {
     }
     let schema = Schema::new(db.get_database_backend());
     for table in [
+        schema.create_table_from_entity(booking::Entity),
+        schema.create_table_from_entity(export::Entity),
         schema.create_table_from_entity(fine::Entity),
         schema.create_table_from_entity(hold::Entity),
         schema.create_table_from_entity(loan::Entity),

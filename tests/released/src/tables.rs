@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use hare_seaorm::CustomEvent;
+use hare_seaorm::capture::all_tenant_topics;
+use hare_seaorm::{CustomEvent, TenantTopics};
 use hare_seaorm_migration::OutboxTable;
 use sea_orm::sea_query::ColumnDef;
 
 /// Returns the name and the definition of each custom outbox.
-pub fn custom_outboxes() -> [(&'static str, OutboxTable); 7] {
+pub fn custom_outboxes() -> [(&'static str, OutboxTable); 8] {
     let plain = |name| (name, OutboxTable::new(name));
     let tenant = || ColumnDef::new("tenant").string_len(40).not_null().take();
     let billing = OutboxTable::new("billing_outbox")
@@ -15,6 +16,8 @@ pub fn custom_outboxes() -> [(&'static str, OutboxTable); 7] {
         .column(ColumnDef::new("answer").text())
         .conflict(["tenant", "idempotency_key"]);
     let invoices = OutboxTable::new("invoices_outbox").column(tenant());
+    let branch = ColumnDef::new("branch_id").integer().not_null().take();
+    let bookings = OutboxTable::new("bookings_outbox").column(branch);
     [
         ("billing_outbox", billing),
         plain("shipping_outbox"),
@@ -23,6 +26,7 @@ pub fn custom_outboxes() -> [(&'static str, OutboxTable); 7] {
         plain("renewals_outbox"),
         plain("recalls_outbox"),
         ("invoices_outbox", invoices),
+        ("bookings_outbox", bookings),
     ]
 }
 
@@ -217,3 +221,61 @@ pub mod invoices_outbox {
         pub tenant: String,
     }
 }
+
+pub mod booking {
+    use hare_seaorm::ChangeCapture;
+    use sea_orm::entity::prelude::*;
+
+    #[sea_orm::model]
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel, ChangeCapture)]
+    #[sea_orm(table_name = "booking")]
+    #[hare(capture(
+        app = "library",
+        payload = "before_and_after",
+        outbox = super::bookings_outbox::Entity,
+        history
+    ))]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub id: i32,
+        #[hare(tenant)]
+        pub branch_id: i32,
+        pub room: String,
+    }
+}
+
+pub mod bookings_outbox {
+    #[hare_seaorm::outbox_event(table_name = "bookings_outbox")]
+    pub struct Model {
+        #[hare(tenant)]
+        pub branch_id: i32,
+    }
+}
+
+/// Returns the topics of a tenant's changes and custom events.
+pub fn branch_topics(branch: i32) -> Result<Vec<String>, hare_seaorm::Error> {
+    let mut topics = all_tenant_topics(branch)?;
+    topics.extend(TenantTopics::new("public", branch)?.patterns(["*"])?);
+    Ok(topics)
+}
+
+/// The position of each tenant's reader.
+pub mod export {
+    use sea_orm::entity::prelude::*;
+
+    #[derive(Clone, Debug, PartialEq, DeriveEntityModel)]
+    #[sea_orm(table_name = "export")]
+    pub struct Model {
+        #[sea_orm(primary_key, auto_increment = false)]
+        pub branch_id: i32,
+        pub position: String,
+    }
+
+    #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+    pub enum Relation {}
+
+    impl ActiveModelBehavior for ActiveModel {}
+}
+
+/// The form that was submitted to the dashboard of `bookings_outbox`.
+pub const PAUSE_FORM: &str = "act=pause&topic=reports&token=1";
