@@ -68,11 +68,11 @@ pub(super) struct ModelField {
 }
 
 impl ModelField {
-    /// Classifies `field` and reports any errors in its `#[hare(...)]` attributes.
+    /// Classifies a field of `table`, and reports any errors in its `#[hare(...)]` attributes.
     ///
     /// Returns `None`, and reports an error, for a column whose name yields no valid `Column`
     /// variant. An unnamed field yields `None` without an error.
-    pub(super) fn parse(field: &Field, errors: &mut Accumulator) -> Option<Self> {
+    pub(super) fn parse(table: &str, field: &Field, errors: &mut Accumulator) -> Option<Self> {
         let ident = field.ident.as_ref()?;
         let name = ident_name(ident);
         let hare = FieldAttributes::parse(&field.attrs, errors);
@@ -101,9 +101,9 @@ impl ModelField {
                 is_primary_key: sea_orm.has("primary_key"),
                 is_sensitive: hare.spans.contains_key("sensitive"),
                 tenant: hare.spans.get("tenant").copied(),
-                looks_secret: looks_secret(&name, &field.ty)
+                looks_secret: looks_secret(table, &name, &field.ty)
                     || (sea_orm.string_value("column_name"))
-                        .is_some_and(|column| looks_secret(&column.value(), &field.ty)),
+                        .is_some_and(|column| looks_secret(table, &column.value(), &field.ty)),
                 json_with: hare.json_with.clone(),
                 renamed_from: hare.renamed_from.clone(),
                 former_column: sea_orm.string_value("renamed_from").cloned(),
@@ -205,7 +205,7 @@ mod tests {
             .iter()
             .map(|field| {
                 let ModelField { name, kind } =
-                    ModelField::parse(field, &mut errors).expect("a name");
+                    ModelField::parse("", field, &mut errors).expect("a name");
                 match kind {
                     FieldKind::Stored(column) => format!("{name}: {}", column.variant),
                     FieldKind::BelongsTo(columns) => {
@@ -251,7 +251,7 @@ mod tests {
     fn a_primary_key_is_not_sensitive() {
         let error_of = |field: syn::Field| {
             let mut errors = Error::accumulator();
-            ModelField::parse(&field, &mut errors);
+            ModelField::parse("", &field, &mut errors);
             errors.finish().err().map(|error| error.to_string())
         };
         let error = error_of(

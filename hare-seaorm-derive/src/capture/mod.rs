@@ -79,10 +79,13 @@ fn check_entity<'a>(
     errors: &mut Accumulator,
 ) -> CheckedEntity<'a> {
     let attributes = StructAttributes::parse(&input.attrs, errors);
+    let sea_orm = SeaOrmAttributes::parse(&input.attrs);
+    let table = sea_orm.string_value("table_name");
+    let table = table.map_or_default(|name| name.value());
     let fields: Vec<_> = fields
         .named
         .iter()
-        .filter_map(|field| ModelField::parse(field, errors))
+        .filter_map(|field| ModelField::parse(&table, field, errors))
         .collect();
     let mut stored: Vec<_> = stored_columns(&fields).cloned().collect();
     let captured = selection::captured_columns(&attributes.columns, &fields, errors);

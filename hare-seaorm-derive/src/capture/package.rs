@@ -94,6 +94,12 @@ mod tests {
     }
 
     #[test]
+    fn a_manifest_can_start_with_a_byte_order_mark() {
+        let manifest = "\u{feff}[package.metadata.hare]\napp = \"library\"\n";
+        assert_eq!(package("shop", manifest).default_app().unwrap(), "library");
+    }
+
+    #[test]
     fn the_manifest_overrides_the_package_name() {
         let manifest = "[package]\nname = \"entity\"\n[package.metadata.hare]\napp = \"library\"\n";
         assert_eq!(
