@@ -3,6 +3,7 @@
 pub(crate) mod redaction;
 #[cfg(test)]
 mod source_tests;
+mod unescaped;
 
 use std::collections::BTreeSet;
 use std::error::Error;

@@ -7,6 +7,8 @@
 use itertools::Itertools;
 use percent_encoding::percent_decode_str;
 
+use super::unescaped::Unescaped;
+
 const PASSWORD_KEY: &str = "password=";
 
 /// Secrets with fewer bytes are not redacted, because they can occur in any text by chance.
@@ -83,19 +85,37 @@ pub(crate) fn possible_tokens(path: &str) -> Vec<String> {
         .collect()
 }
 
-/// Replaces `secrets` in `text`. Each word of a secret is also replaced separately, because a
-/// server may echo only the token of `Bearer <token>`.
+/// Replaces `secrets` in `text`, also where they are [escaped](Unescaped). Each word of a secret is
+/// also replaced separately, because a server may echo only the token of `Bearer <token>`.
 pub(crate) fn replace_secrets(text: String, secrets: &[String]) -> String {
-    secrets
+    if secrets.is_empty() {
+        return text;
+    }
+    let secrets = secrets
         .iter()
         .flat_map(|secret| secret.split_whitespace().chain([secret.as_str()]))
         .filter(|secret| secret.len() >= MIN_SECRET_BYTES)
-        // Some JSON encoders escape slashes.
-        .flat_map(|secret| [secret.to_owned(), secret.replace('/', "\\/")])
-        .unique()
-        // If `abcdef` were replaced before `abcdef-123`, then `-123` would stay visible.
-        .sorted_by_key(|secret| std::cmp::Reverse(secret.len()))
-        .fold(text, |text, secret| text.replace(&secret, "[redacted]"))
+        .unique();
+    let (unescaped, mut ranges) = (Unescaped::new(&text), Vec::new());
+    for secret in secrets {
+        // The other search fails if the secret forms an escape with the text around it.
+        let literal = text.match_indices(secret);
+        ranges.extend(literal.map(|(start, _)| start..start + secret.len()));
+        let secret = Unescaped::new(secret);
+        if secret.len() >= MIN_SECRET_BYTES {
+            ranges.extend(unescaped.find(&secret));
+        }
+    }
+    let (mut redacted, mut end) = (String::new(), 0);
+    for range in ranges.into_iter().sorted_by_key(|range| range.start) {
+        let start = text.floor_char_boundary(range.start);
+        // Overlapping secrets, such as `abcdef` and `abcdef-123`, get one replacement.
+        if start >= end {
+            redacted.extend([&text[end..start], "[redacted]"]);
+        }
+        end = end.max(text.ceil_char_boundary(range.end));
+    }
+    redacted + &text[end..]
 }
 
 /// Redacts the value of each `password=`, ignoring case.
@@ -193,6 +213,21 @@ mod tests {
             ),
             "a `[redacted]`: [redacted]"
         );
+    }
+
+    #[test]
+    fn a_secret_is_redacted_in_any_encoding() {
+        for (secret, text, expected) in [
+            ("a/b+c=", r#""a\/b\u002Bc\u003d""#, r#""[redacted]""#),
+            ("a/b+c=", "é a%252fb c&#X3d; é", "é [redacted] é"),
+            ("a&b<c>", r"a\u0026amp;b&lt;c%26gt%3B.", "[redacted]."),
+            ("süß-1", r"s\u00fc%C3%9F-1!", "[redacted]!"),
+            ("20abcdef", "100%20abcdef", "100%[redacted]"),
+            ("abc%3D", "abc%3D abc=", "[redacted] abc="),
+            ("abcdef", r"%ff &; &#; \ud800 %", r"%ff &; &#; \ud800 %"),
+        ] {
+            assert_eq!(redact_with(text, vec![secret.to_owned()]), expected);
+        }
     }
 
     #[test]

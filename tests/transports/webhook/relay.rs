@@ -132,6 +132,51 @@ async fn a_response_that_quotes_one_segment_of_the_path_stores_no_token(t: TestD
     assert_eq!(event.result.unwrap()["body"], stored);
 }
 
+#[on_backends(sqlite_with_services)]
+async fn a_response_that_quotes_an_encoded_secret_stores_no_token(t: TestDb) {
+    let echoes = [
+        // The query: as sent, decoded, and encoded again.
+        "TOKEN%3D",
+        "TOKEN=",
+        "TOKEN%3d",
+        "TOKEN%253D",
+        r"TOKEN\u003d",
+        "TOKEN&#61;",
+        "TOKEN&#x3D;",
+        "PaddedKey",
+        "ab%2Bcd%2Fef",
+        "BareToken",
+        // The path and the credentials.
+        "Path%2BKey",
+        "p%26ss%2fword",
+        "p&amp;ss/word",
+        "bWU6cCZzcy93b3Jk",
+        // The headers.
+        "he%2Fad%2Ber",
+        "CookieValue",
+        "BasicPassword",
+    ];
+    create(&t, &["a"]).await;
+    let receiver = Receiver::responding(move |_| (403, echoes.join(" "))).await;
+    let url = format!(
+        "http://me:p%26ss%2Fword@{}/in/Path+Key?sig=TOKEN%3D&a=PaddedKey%3D&b=ab+cd/ef&BareToken",
+        receiver.address
+    );
+    let delivery = WebhookDelivery::new(url)
+        .header("x-key", "he/ad+er")
+        .header("cookie", "session=CookieValue; theme=dark")
+        // `me:BasicPassword` in base64.
+        .header("x-login", "basic bWU6QmFzaWNQYXNzd29yZA==")
+        .store_reports_in("result");
+    let relay = OutboxRelay::for_outbox::<reported::Entity>(t.db.clone(), delivery);
+    relay.poll_once().await.unwrap();
+    let stored = echoes.map(|_| "[redacted]").join(" ");
+    let event = reported::Entity::find().one(&t.db).await.unwrap().unwrap();
+    let error = event.last_error.unwrap();
+    assert!(error.ends_with(&stored), "{error}");
+    assert_eq!(event.result.unwrap()["body"], stored);
+}
+
 #[on_every_backend]
 async fn a_dropped_report_column_does_not_undo_a_delivery(t: TestDb) {
     create(&t, &["a"]).await;

@@ -52,6 +52,33 @@ fn is_plain_word(text: &str) -> bool {
     text.len() < 16 && (is_number || text.bytes().all(|byte| byte.is_ascii_lowercase()))
 }
 
+/// Returns the values in a query or in a header such as `cookie`, with and without the padding of
+/// base64. A parameter without a value can itself be a token.
+fn parameter_values(text: &str) -> impl Iterator<Item = String> {
+    text.split(['&', ';', ',']).flat_map(|parameter| {
+        let name_and_value = parameter.trim_end_matches('=').split_once('=');
+        let value = name_and_value.map_or(parameter, |(_, value)| value);
+        let value = value.trim_matches([' ', '"']);
+        let unpadded = decode(value).trim_end_matches('=').to_owned();
+        [value.to_owned(), unpadded]
+    })
+}
+
+/// Returns the user name and the password if `header` has Basic credentials.
+fn basic_credentials(header: &str) -> Option<[String; 2]> {
+    let (scheme, encoded) = header.trim().split_once(' ')?;
+    let encoded = scheme
+        .eq_ignore_ascii_case("basic")
+        .then(|| encoded.trim())?;
+    let credentials = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
+    let (user, password) = credentials.split_once(':')?;
+    Some([user, password].map(str::to_owned))
+}
+
+fn decode(part: &str) -> String {
+    percent_decode_str(part).decode_utf8_lossy().into_owned()
+}
+
 impl Target {
     /// Creates a target for an `http` or `https` URL.
     ///
@@ -195,30 +222,37 @@ impl Target {
     /// the URL, the values of the target's headers and of `other_headers`, and the signing secrets.
     ///
     /// The body of a success often names the resource, and applications parse it. For such a body,
-    /// the path and the query values are left out if they are [plain words](is_plain_word).
+    /// the path and the parameters' values are left out if they are [plain words](is_plain_word).
     pub(super) fn secrets(
         &self,
         other_headers: &[(String, String)],
         is_success: bool,
     ) -> Vec<String> {
         let headers = self.headers.iter().chain(other_headers);
-        let mut secrets: Vec<String> = headers.map(|(_, value)| value.clone()).collect();
+        let (mut secrets, mut parts) = (Vec::new(), Vec::new());
+        for (_, value) in headers {
+            secrets.push(value.clone());
+            secrets.extend(basic_credentials(value).into_iter().flatten());
+            parts.extend(parameter_values(value));
+        }
         secrets.extend(self.secret.clone());
         let keys = self.standard_keys.iter().flatten();
         secrets.extend(keys.map(|key| BASE64_STANDARD_NO_PAD.encode(key)));
         if let Ok(url) = &self.url {
-            let decode = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
+            let query = url.query().unwrap_or_default();
             let (user, password) = (url.username(), url.password().unwrap_or_default());
-            for part in [url.query().unwrap_or_default(), user, password] {
+            for part in [query, user, password] {
                 secrets.extend([part.to_owned(), decode(part)]);
             }
-            let values = url.query_pairs().map(|(_, value)| value.into_owned());
-            let parts = values.chain([url.path().to_owned(), decode(url.path())]);
-            let parts = parts.chain(possible_tokens(url.path()));
-            secrets.extend(parts.filter(|part| !is_success || !part.split('/').all(is_plain_word)));
+            parts.extend(url.query_pairs().map(|(_, value)| value.into_owned()));
+            parts.extend(parameter_values(query));
+            parts.extend([url.path().to_owned(), decode(url.path())]);
+            parts.extend(possible_tokens(url.path()));
             // The credentials as they appear in the `authorization` header.
             secrets.push(BASE64_STANDARD.encode(decode(&format!("{user}:{password}"))));
         }
+        parts.retain(|part| !is_success || !part.split('/').all(is_plain_word));
+        secrets.extend(parts);
         secrets
     }
 
