@@ -277,6 +277,35 @@ async fn retry_after_is_honoured_on_429_and_503() {
 }
 
 #[tokio::test]
+async fn a_retry_after_that_is_not_standard_is_used_or_named() {
+    let date = chrono::Utc::now() + Duration::from_secs(600);
+    let day = date.format("%a, %d %b %Y %H:%M:%S");
+    for (values, is_valid) in [
+        (vec!["600, 600".to_owned()], true),
+        (vec!["5".to_owned(), "600".to_owned()], true),
+        (vec![format!("{day} +0000")], true),
+        (vec![format!("{day} UTC")], true),
+        (vec![date.to_rfc3339()], true),
+        (vec!["10 minutes".to_owned()], false),
+    ] {
+        let sent = values.clone();
+        let receiver = Receiver::responding(move |_| {
+            let mut response = 429.into_reply();
+            for value in &sent {
+                let headers = response.headers_mut();
+                headers.append("retry-after", value.parse().unwrap());
+            }
+            response
+        })
+        .await;
+        let error = error_of(&WebhookDelivery::new(receiver.url("/"))).await;
+        let is_used = error.wait().is_some_and(|wait| wait.as_secs() > 500);
+        let is_named = format!("{error:?}").contains("invalid `Retry-After`");
+        assert_eq!((is_used, is_named), (is_valid, !is_valid), "{values:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_payload_that_is_too_long_is_not_sent() {
     let receiver = Receiver::new().await;
     let delivery = WebhookDelivery::new(receiver.url("/")).max_payload_size(10);

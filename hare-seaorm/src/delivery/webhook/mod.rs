@@ -78,7 +78,8 @@ const MAX_CONFIGURED_DURATION: Duration = Duration::from_hours(1);
 /// | No response in time | Failed | Failed |
 ///
 /// Redirects are never followed. The delivery honours `Retry-After` on a 429 or 503 response, for
-/// up to an hour. After a 429 response, that pause lasts at least one second.
+/// up to an hour. After a 429 response, that pause lasts at least one second. Of several values,
+/// the longest applies. If the header is no number or date, it is ignored, and the error says so.
 ///
 /// # Per-customer webhooks
 ///
@@ -336,6 +337,7 @@ impl<M: OutboxEvent> WebhookDelivery<M> {
     /// credentials, path or query, that text becomes `[redacted]`. So does a path segment, unless
     /// it has only up to eight lower-case letters. Values shorter than six bytes are kept. After a
     /// success, so are short lower-case words and numbers, such as `/v1/orders`, and other URLs.
+    /// An echo is also recognised if it is percent-encoded, or escaped for JSON or HTML.
     #[must_use]
     pub fn store_reports_in(self, column: impl Into<String>) -> Self {
         self.update_options(|options| options.report_column = Some(column.into()))

@@ -3,6 +3,7 @@
 use std::error::Error as StdError;
 use std::time::{Duration, SystemTime};
 
+use chrono::DateTime;
 use itertools::Itertools;
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Response, StatusCode};
@@ -45,6 +46,7 @@ pub(super) struct WebhookResponse {
     status: StatusCode,
     /// The parsed `Retry-After` header, regardless of the status.
     retry_after: Option<Duration>,
+    has_invalid_retry_after: bool,
     /// The first [`MAX_STORED_BYTES`] of the body.
     body: String,
 }
@@ -58,6 +60,8 @@ impl WebhookResponse {
     pub(super) async fn read(mut response: Response, deadline: Instant) -> Self {
         let status = response.status();
         let retry_after = parse_retry_after(response.headers(), SystemTime::now());
+        let has_invalid_retry_after =
+            retry_after.is_none() && response.headers().contains_key(RETRY_AFTER);
         let mut body = Vec::new();
         let deadline = deadline.min(Instant::now() + READ_TIMEOUT);
         match timeout_at(deadline, read_body(&mut response, &mut body)).await {
@@ -68,6 +72,7 @@ impl WebhookResponse {
         Self {
             status,
             retry_after,
+            has_invalid_retry_after,
             body: String::from_utf8_lossy(&body).into_owned(),
         }
     }
@@ -126,7 +131,10 @@ impl WebhookResponse {
         if self.status.is_success() {
             return None;
         }
-        let message = format!("{origin} responded with {}", self.status);
+        let mut message = format!("{origin} responded with {}", self.status);
+        if self.has_invalid_retry_after && matches!(self.status.as_u16(), 429 | 503) {
+            message += " and an invalid `Retry-After` header";
+        }
         let mut error = match self.status {
             // A rate limit applies to all events, so it is not a failure of this one.
             StatusCode::TOO_MANY_REQUESTS => DeliveryError::unavailable(message),
@@ -202,19 +210,38 @@ fn report_text(text: &str) -> String {
     String::from_iter(text.chars().take(MAX_REPORT_CHARS)).replace('\0', "\u{fffd}")
 }
 
-/// Returns the delay in the `Retry-After` header, or `None` if the header is missing or invalid.
+/// Returns the longest delay in the `Retry-After` headers, or `None` if there is no valid one.
 ///
-/// The value is a decimal number of seconds, or a date in one of the
-/// [three HTTP formats](https://www.rfc-editor.org/rfc/rfc9110.html#name-date-time-formats).
-/// A negative number or a date before `now` yields a delay of zero.
+/// A gateway can add a second header, and a proxy can join the two with a comma.
 fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
-    let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    if let Some(seconds) = value.parse::<f64>().ok().filter(|it| !it.is_nan()) {
-        // The conversion can fail only on overflow.
-        return Some(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX));
-    }
-    let date = httpdate::parse_http_date(value).ok()?;
-    Some(date.duration_since(now).unwrap_or_default())
+    let delays = headers.get_all(RETRY_AFTER).iter().filter_map(|value| {
+        let value = value.to_str().ok()?.trim();
+        match parse_date(value) {
+            Some(date) => Some(date.duration_since(now).unwrap_or_default()),
+            None => (value.split(',').map(parse_seconds))
+                .try_fold(Duration::ZERO, |longest, delay| Some(longest.max(delay?))),
+        }
+    });
+    delays.max()
+}
+
+/// Parses a decimal number of seconds. A negative one yields zero.
+fn parse_seconds(text: &str) -> Option<Duration> {
+    let seconds = text.trim().parse::<f64>().ok().filter(|it| !it.is_nan())?;
+    // The conversion can fail only on overflow.
+    Some(Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX))
+}
+
+/// Parses a date in one of the
+/// [three HTTP formats](https://www.rfc-editor.org/rfc/rfc9110.html#name-date-time-formats), or in
+/// that of RFC 2822 or RFC 3339.
+fn parse_date(text: &str) -> Option<SystemTime> {
+    let text = text.replace("UTC", "GMT");
+    httpdate::parse_http_date(&text).ok().or_else(|| {
+        let date = DateTime::parse_from_rfc2822(&text);
+        let date = date.or_else(|_| DateTime::parse_from_rfc3339(&text));
+        date.ok().map(SystemTime::from)
+    })
 }
 
 #[cfg(test)]
@@ -240,6 +267,11 @@ mod tests {
             ("", None),
             ("-1", Some(0)),
             ("1.5", Some(1)),
+            ("600, 60", Some(600)),
+            ("Sun, 06 Nov 1994 09:49:37 +0100", Some(30)),
+            ("1994-11-06T08:49:37Z", Some(30)),
+            ("1901-01-01T00:00:00Z", Some(0)),
+            ("Nov 6, 1994", None),
             ("soon", None),
         ] {
             assert_eq!(wait(value), seconds, "{value}");
@@ -264,6 +296,7 @@ mod tests {
             let response = WebhookResponse {
                 status: StatusCode::from_u16(status).unwrap(),
                 retry_after: seconds.map(Duration::from_secs),
+                has_invalid_retry_after: false,
                 body: String::new(),
             };
             assert_eq!(response.outcome(), outcome, "{response:?}");
