@@ -78,6 +78,7 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
     ///
     /// Over HTTP/1.1, a browser opens at most six connections to a server, so six tabs with a
     /// stream each block all other requests. Use HTTP/2, or share one stream in a `SharedWorker`.
+    /// The response has `X-Accel-Buffering: no`, so that nginx forwards each message at once.
     ///
     /// If the listener cannot start, the error is logged as `hare.feed_sse_failed`. The status is
     /// 500 for an [`Error::Config`]. Otherwise it is 200 and the response ends at once, so that the
@@ -155,7 +156,10 @@ impl<E: OutboxEntity> ListenerBuilder<E> {
 fn respond(position: &str, messages: impl Stream<Item = Event> + Send + 'static) -> Response {
     let first = position_message(position).retry(RECONNECT_DELAY);
     let messages = stream::iter([first]).chain(messages);
-    Sse::new(messages.map(Ok::<_, !>)).into_response()
+    // By default, nginx holds a response until a buffer is full:
+    // https://nginx.org/en/docs/http/ngx_http_proxy_module.html#proxy_buffering
+    let headers = [("x-accel-buffering", "no")];
+    (headers, Sse::new(messages.map(Ok::<_, !>))).into_response()
 }
 
 fn position_message(position: &str) -> Event {

@@ -34,6 +34,7 @@ impl Client {
         };
         let response = within(feed.listen().sse(&headers, pending(), map)).await;
         assert_eq!(response.status(), StatusCode::OK);
+        assert_eq!(response.headers()["x-accel-buffering"], "no");
         Self(response.into_body().into_data_stream())
     }
 
