@@ -9,6 +9,7 @@
 mod admin;
 mod cli;
 mod connection;
+mod contract;
 mod error;
 mod feed;
 mod fixtures;

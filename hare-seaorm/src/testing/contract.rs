@@ -45,7 +45,11 @@ pub fn assert_contract_kept(contract: &Contract, path: impl AsRef<Path>) {
         panic!("cannot {action} the contract `{}`: {error}", path.display())
     };
     let earlier: Option<Json> = match std::fs::read_to_string(path) {
-        Ok(text) => Some(serde_json::from_str(&text).unwrap_or_else(|error| fail("read", &error))),
+        Ok(text) => {
+            // Some editors add a byte order mark, which `serde_json` rejects.
+            let json = text.trim_start_matches('\u{feff}');
+            Some(serde_json::from_str(json).unwrap_or_else(|error| fail("read", &error)))
+        }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
         Err(error) => fail("read", &error),
     };
