@@ -325,7 +325,22 @@ async fn the_served_dashboard_asks_for_its_password(t: TestDb) {
         let request = client.get(url).basic_auth("ada", Some(password));
         assert_eq!(within(request.send()).await.unwrap().status(), status);
     }
+    // `ada:open:sesame` in base64.
+    for (scheme, status) in [("basic", 200), ("BASIC  ", 200), ("Bearer", 401)] {
+        let login = format!("{scheme} YWRhOm9wZW46c2VzYW1l");
+        let response = within(client.get(url).header("authorization", login).send()).await;
+        assert_eq!(response.unwrap().status(), status, "{scheme}");
+    }
     server.kill().await.unwrap();
+}
+
+#[on_backends(sqlite)]
+async fn a_date_needs_no_leading_zeros(t: TestDb) {
+    let year = chrono::Datelike::year(&chrono::Utc::now()) + 9;
+    let until = format!("{year}-1-31 10:30");
+    let (code, output, errors) = run(&t.url, &["pause", "mail", "--until", &until]).await;
+    assert_eq!(code, 0, "{errors}");
+    assert!(output.contains(&format!("{year}-01-31T10:")), "{output}");
 }
 
 #[on_backends(sqlite_with_services)]

@@ -45,12 +45,14 @@ pub(crate) async fn require_login(
     next: Next,
 ) -> Response {
     let credentials = format!("{}:{}", account.user.name, account.password);
-    let expected = format!("Basic {}", BASE64_STANDARD.encode(credentials));
+    let expected = BASE64_STANDARD.encode(credentials);
     // Compare in constant time, so that response times reveal nothing about the password.
     let is_authenticated = request
         .headers()
         .get(header::AUTHORIZATION)
-        .is_some_and(|value| value.as_bytes().ct_eq(expected.as_bytes()).into());
+        .and_then(|value| value.to_str().ok()?.split_once(' '))
+        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))
+        .is_some_and(|(_, given)| given.trim().as_bytes().ct_eq(expected.as_bytes()).into());
     if !is_authenticated {
         let challenge = [(header::WWW_AUTHENTICATE, "Basic realm=\"shop\"")];
         return (StatusCode::UNAUTHORIZED, challenge).into_response();

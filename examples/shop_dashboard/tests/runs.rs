@@ -46,7 +46,7 @@ fn start() -> (Shop, String, String) {
 fn send(address: &str, target: &str, host: &str, password: Option<&str>) -> String {
     let login = password.map_or_else(String::new, |password| {
         let credentials = BASE64_STANDARD.encode(format!("admin:{password}"));
-        format!("Authorization: Basic {credentials}\r\n")
+        format!("Authorization: basic {credentials}\r\n")
     });
     let request = format!("{target} HTTP/1.1\r\nHost: {host}\r\n{login}Connection: close\r\n\r\n");
     let mut stream = TcpStream::connect(address).unwrap();

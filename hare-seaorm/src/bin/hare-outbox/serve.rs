@@ -86,7 +86,9 @@ async fn require_password(
 
 fn password_of(request: &Request) -> Option<String> {
     let value = request.headers().get(header::AUTHORIZATION)?;
-    let encoded = value.as_bytes().strip_prefix(b"Basic ")?;
+    let (scheme, rest) = value.to_str().ok()?.split_once(' ')?;
+    // The scheme is case-insensitive: https://www.rfc-editor.org/rfc/rfc9110.html#section-11.1
+    let encoded = scheme.eq_ignore_ascii_case("basic").then(|| rest.trim())?;
     let credentials = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
     Some(credentials.split_once(':')?.1.to_owned())
 }

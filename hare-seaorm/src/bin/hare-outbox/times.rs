@@ -75,14 +75,16 @@ fn length_of(span: Span) -> Result<Duration, String> {
         .map_err(|_| "the duration is too long".to_owned())
 }
 
-/// Parses ISO 8601, in which the offset, the seconds or the whole time may be missing. The default
-/// is UTC, in which this program and the dashboard print their dates.
+/// Parses ISO 8601, in which leading zeros, the offset, the seconds or the whole time may be
+/// missing. The default is UTC, in which this program and the dashboard print their dates.
 fn parse_date(text: &str) -> Option<DateTime<Utc>> {
-    let text = text
+    let text = Vec::from_iter(text.split_whitespace())
+        .join(" ")
         .to_ascii_uppercase()
         .replace(" +", "+")
         .replace(" -", "-");
-    let pieces = Pieces::parse(text.trim().trim_end_matches("UTC").trim_end()).ok()?;
+    let text = with_leading_zeros(text.trim_end_matches("UTC").trim_end_matches([' ', 'Z']));
+    let pieces = Pieces::parse(&text).ok()?;
     // Without a time zone database, `[Europe/Paris]` would be silently ignored.
     if pieces.time_zone_annotation().is_some() {
         return None;
@@ -90,6 +92,23 @@ fn parse_date(text: &str) -> Option<DateTime<Utc>> {
     let time = pieces.date().to_datetime(pieces.time().unwrap_or_default());
     let offset = pieces.to_numeric_offset().unwrap_or(Offset::UTC);
     DateTime::from_timestamp_micros(offset.to_timestamp(time).ok()?.as_microsecond())
+}
+
+/// Pads the month, day, hour, minute and second to two digits. An offset stays as it is.
+fn with_leading_zeros(text: &str) -> String {
+    let (mut padded, mut rest) = (String::new(), text);
+    for separators in ["-", "-", "T ", ":", ":"] {
+        let after_number = rest.trim_start_matches(|it: char| it.is_ascii_digit());
+        let Some(field) = after_number.strip_prefix(|it| separators.contains(it)) else {
+            break;
+        };
+        padded += &rest[..rest.len() - field.len()];
+        if field.bytes().take_while(u8::is_ascii_digit).count() == 1 {
+            padded.push('0');
+        }
+        rest = field;
+    }
+    padded + rest
 }
 
 #[cfg(test)]
@@ -146,6 +165,10 @@ mod tests {
             ("2020-01-31 12:30", "2020-01-31T12:30:00.000Z"),
             ("2020-01-31T12:30Z", "2020-01-31T12:30:00.000Z"),
             ("2020-01-31", "2020-01-31T00:00:00.000Z"),
+            ("2020-01-31Z", "2020-01-31T00:00:00.000Z"),
+            ("2020-1-3", "2020-01-03T00:00:00.000Z"),
+            ("2020-1-31 10:30", "2020-01-31T10:30:00.000Z"),
+            ("2020-1-3  9:5:7.5 -02:00", "2020-01-03T11:05:07.500Z"),
         ] {
             let date = parse_since(text).map(format_time);
             assert_eq!(date.as_deref(), Ok(expected), "{text}");
