@@ -87,6 +87,8 @@ mod m20270106_000001_hare_restrict_inbox;
 mod m20270106_000002_hare_restrict_tables;
 mod m20270107_000001_hare_add_disabling;
 mod m20270108_000001_hare_create_form;
+mod m20270109_000001_hare_close_inbox;
+mod m20270109_000002_hare_close_tables;
 mod outbox_table;
 mod privileges;
 #[cfg(feature = "sql")]
@@ -140,6 +142,8 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270106_000002_hare_restrict_tables::Migration),
         Box::new(m20270107_000001_hare_add_disabling::Migration),
         Box::new(m20270108_000001_hare_create_form::Migration),
+        Box::new(m20270109_000001_hare_close_inbox::Migration),
+        Box::new(m20270109_000002_hare_close_tables::Migration),
     ]
 }
 
@@ -160,7 +164,7 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
 ///         hare_seaorm_migration::inbox_migrations()
 ///     }
 /// }
-/// # assert_eq!(Migrator::migrations().len(), 2);
+/// # assert_eq!(Migrator::migrations().len(), 3);
 /// ```
 #[doc(alias = "dedupe", alias = "deduplication")]
 #[must_use]
@@ -168,5 +172,6 @@ pub fn inbox_migrations() -> Vec<Box<dyn MigrationTrait>> {
     vec![
         Box::new(m20261201_000002_hare_create_inbox::Migration),
         Box::new(m20270106_000001_hare_restrict_inbox::Migration),
+        Box::new(m20270109_000001_hare_close_inbox::Migration),
     ]
 }

@@ -3,13 +3,15 @@
 
 use sea_orm_migration::prelude::*;
 
+use crate::privileges::KEEP_INSERT;
+
 #[derive(DeriveMigrationName)]
 pub(crate) struct Migration;
 
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        crate::privileges::restrict(manager, None, "hare_inbox").await
+        KEEP_INSERT.restrict(manager, None, "hare_inbox").await
     }
 
     /// Grants nothing, because the former privileges are unknown.

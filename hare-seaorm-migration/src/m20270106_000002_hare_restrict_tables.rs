@@ -3,6 +3,8 @@
 
 use sea_orm_migration::prelude::*;
 
+use crate::privileges::KEEP_INSERT;
+
 const TABLES: &str = "(t.relname IN ('hare_attempt', 'hare_horizon', 'hare_migration', \
     'hare_operation', 'hare_rate_limit', 'hare_schedule', 'hare_subscription') OR s.has_events) \
     AND t.relkind IN ('r', 'p') AND NOT t.relispartition AND pg_catalog.pg_table_is_visible(t.oid)";
@@ -13,7 +15,7 @@ pub(crate) struct Migration;
 #[async_trait::async_trait]
 impl MigrationTrait for Migration {
     async fn up(&self, manager: &SchemaManager) -> Result<(), DbErr> {
-        crate::privileges::restrict_all(manager, TABLES).await
+        KEEP_INSERT.restrict_all(manager, TABLES).await
     }
 
     /// Grants nothing, because the former privileges are unknown.

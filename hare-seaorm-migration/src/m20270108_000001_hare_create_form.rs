@@ -4,6 +4,7 @@ use sea_orm_migration::prelude::*;
 
 use crate::ddl::TableDdl;
 use crate::dialect::Dialect;
+use crate::privileges::KEEP_INSERT;
 
 #[derive(DeriveMigrationName)]
 pub(crate) struct Migration;
@@ -24,7 +25,7 @@ impl MigrationTrait for Migration {
         TableDdl::new(manager, None, TABLE)
             .create(table, Vec::new())
             .await?;
-        crate::privileges::restrict(manager, None, TABLE).await
+        KEEP_INSERT.restrict(manager, None, TABLE).await
     }
 
     async fn down(&self, manager: &SchemaManager) -> Result<(), DbErr> {

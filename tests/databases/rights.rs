@@ -303,6 +303,37 @@ async fn cascaded_deletes_emit_events_with_restricted_privileges(t: Shop) {
     role.drop().await;
 }
 
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn the_error_of_a_writer_without_a_privilege_has_the_grant(t: Shop) {
+    let role = Role::new(&t).await;
+    let message = || OutboxMessage::new("own", &1).unwrap();
+    let insert = async || {
+        let widget = widget::after::ActiveModel {
+            name: Set("a".to_owned()),
+            size: Set(1),
+            ..Default::default()
+        };
+        let result = widget.insert(&role.db).await;
+        result.map(drop).map_err(|error| error.to_string())
+    };
+    let custom = async |message| {
+        let result = enqueue(&role.db, message).await;
+        result.map(drop).map_err(|error| error.to_string())
+    };
+    let run_grant = async |result: Result<(), String>| {
+        let error = result.unwrap_err();
+        let grant = &error[error.find("GRANT ").expect(&error)..];
+        let (grant, _) = grant.split_once("<role>").expect(&error);
+        t.execute(&format!("{grant}{}", role.name)).await;
+    };
+    role.grant_only(&["SELECT, INSERT ON widget"]).await;
+    run_grant(insert().await).await;
+    insert().await.unwrap();
+    run_grant(custom(message()).await).await;
+    custom(message()).await.unwrap();
+    role.drop().await;
+}
+
 #[on_every_backend]
 async fn the_error_for_a_missing_outbox_names_the_table_and_the_fix(t: Shop) {
     t.execute("ALTER TABLE hare_outbox RENAME TO elsewhere")
@@ -356,6 +387,9 @@ async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
     t.execute("ALTER TABLE hare_outbox ALTER sequence SET CACHE 100")
         .await;
     let role = Role::new(&t).await;
+    // The role also lacks a relay's privileges, which are further problems.
+    let about_sequence =
+        |problems: &[String]| problems.concat().matches("UnorderedSequence").count();
     // The numbers of problems, warnings and notes.
     let found = async |privileges: &[&str]| {
         role.grant_only(privileges).await;
@@ -364,7 +398,7 @@ async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
             .await
             .unwrap();
         [
-            report.problems().len(),
+            about_sequence(report.problems()),
             report.warnings().len(),
             report.notes().len(),
         ]
@@ -388,6 +422,6 @@ async fn the_sequence_is_checked_as_far_as_the_role_can_read_it(t: Shop) {
     t.execute("CREATE SCHEMA closed; ALTER TABLE hare_outbox SET SCHEMA closed")
         .await;
     let admin = hare_seaorm::admin::OutboxAdmin::new(role.db.clone()).table("closed.hare_outbox");
-    assert_eq!(admin.check().await.unwrap().problems().len(), 1);
+    assert_eq!(about_sequence(admin.check().await.unwrap().problems()), 1);
     role.drop().await;
 }

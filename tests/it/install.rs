@@ -153,6 +153,8 @@ async fn released_sql_steps_keep_their_numbers() {
         "22 m20270106_000002_hare_restrict_tables",
         "23 m20270107_000001_hare_add_disabling",
         "24 m20270108_000001_hare_create_form",
+        "25 m20270109_000001_hare_close_inbox",
+        "26 m20270109_000002_hare_close_tables",
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);

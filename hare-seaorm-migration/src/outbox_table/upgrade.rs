@@ -15,7 +15,8 @@ use crate::m20261222_000004_hare_create_attempt::Migration as CreateAttempt;
 use crate::m20261226_000001_hare_create_horizon::Migration as CreateHorizon;
 use crate::m20261227_000001_hare_create_rate_limit::Migration as CreateRateLimit;
 use crate::m20270108_000001_hare_create_form::Migration as CreateForm;
-use crate::{privileges, utf8mb4};
+use crate::privileges::KEEP_NOTHING;
+use crate::utf8mb4;
 
 /// The side tables that the library names without a schema, whichever schema the outbox is in.
 const SHARED_TABLES: [(&str, &dyn MigrationTrait); 5] = [
@@ -40,8 +41,9 @@ impl OutboxTable {
     ///   `search_path`.
     /// - On PostgreSQL, it sets the [`fillfactor`](Self::set_fillfactor) and the
     ///   [autovacuum parameters](Self::set_autovacuum) of the outbox and `hare_delivery`, but keeps
-    ///   any value that they already have. It leaves `PUBLIC`, `anon` and `authenticated` no
-    ///   privilege on these tables but `INSERT` on the outbox, and fails if it cannot revoke one.
+    ///   any value that they already have. It revokes every privilege of `PUBLIC`, `anon`,
+    ///   `anonymous`, `authenticated` and `web_anon` on all these tables, or fails. Repeat a grant
+    ///   that you need afterwards.
     /// - On MariaDB and MySQL, it converts the library's text columns to `utf8mb4`. From `utf8mb3`,
     ///   the server usually changes only the table's metadata. From other character sets, it copies
     ///   the table and blocks writers meanwhile.
@@ -152,7 +154,9 @@ impl OutboxTable {
         manager: &SchemaManager<'_>,
     ) -> Result<(), DbErr> {
         utf8mb4::convert(manager, self.schema.as_deref(), &self.name).await?;
-        privileges::restrict(manager, self.schema.as_deref(), &self.name).await
+        KEEP_NOTHING
+            .restrict(manager, self.schema.as_deref(), &self.name)
+            .await
     }
 
     /// Describes the table `name` in this outbox's schema.

@@ -232,9 +232,9 @@ impl OutboxAdmin {
     /// misspelling of a recent one.
     ///
     /// The check also reports an unfinished [switch back](Self::switch_back), statement-based
-    /// binary logging, an untested engine, row-level security that hides events from this role, and
-    /// SQLite without a temporary directory. Subscriptions are checked only if there is no other
-    /// problem.
+    /// binary logging, an untested engine, row-level security that hides events from this role, the
+    /// privileges of public roles, and SQLite without a temporary directory. This role's privileges
+    /// and the subscriptions are checked only if [`Report::accept`] can remove all other problems.
     ///
     /// # Errors
     /// Returns [`Error::Database`] if the database's catalog cannot be read. Problems with the
@@ -244,7 +244,7 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     pub async fn check(&self) -> Result<Report, Error> {
         let mut report = check_outbox(&self.db, &self.table).await?;
-        if report.problems().is_empty() && !self.is_audit_log() {
+        if report.is_acceptable() && !self.is_audit_log() {
             self.check_relay(&mut report).await?;
         }
         Ok(report)

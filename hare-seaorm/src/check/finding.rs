@@ -1,6 +1,6 @@
 //! The names of the problems that an application can accept.
 
-/// A kind of problem that loses, duplicates or reorders events without an error.
+/// A kind of problem that loses, duplicates, reorders or exposes events without an error.
 ///
 /// Such a problem keeps a relay from starting, and its message starts with the variant. If it
 /// cannot affect your application, pass that variant to
@@ -46,8 +46,9 @@ pub enum Finding {
     UnorderedSequence,
     /// A tenant's policy on `hare_subscription` or `hare_delivery` differs from the outbox's.
     HiddenSubscription,
-    /// `PUBLIC`, `anon` or `authenticated` can read, forge or suppress the events of rows that
-    /// row-level security protects.
+    /// On PostgreSQL, a public role has other privileges on the library's tables than those of
+    /// [`PublicInsert`](Self::PublicInsert). The public roles are `PUBLIC`, `anon`, `anonymous`,
+    /// `authenticated` and `web_anon`. Accepting this finding accepts `PublicInsert` too.
     PublicEvents,
     /// `innodb_rollback_on_timeout` is on, and the connection is a plain one.
     RollbackOnTimeout,
@@ -59,4 +60,17 @@ pub enum Finding {
     CitusPlacement,
     /// An entity is declared on a view of Citus tables, whose backfill can read outdated rows.
     CitusView,
+    /// A [public role](Self::PublicEvents) has only `INSERT` on an outbox or `hare_history`. It
+    /// needs that for captured writes, but can also forge events.
+    PublicInsert,
+    /// An installed [capture trigger](crate::capture::triggers) emits a field that the entity of
+    /// this process omits, such as a newly `sensitive` one.
+    ExposedField,
+}
+
+impl Finding {
+    /// Returns true if accepting `self` also accepts `other`.
+    pub(super) fn covers(self, other: Self) -> bool {
+        self == other || (self, other) == (Self::PublicEvents, Self::PublicInsert)
+    }
 }

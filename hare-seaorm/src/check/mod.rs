@@ -3,7 +3,8 @@
 //!
 //! It verifies that the database has everything that the captured entities and their outboxes need,
 //! and only reads. This file has the entry points. The individual checks are in [`entities`],
-//! [`outbox`], [`deploys`] and [`settings`]. [`causes`] merges the findings that repeat.
+//! [`outbox`], [`deploys`], [`public_roles`] and [`settings`]. [`causes`] merges the findings that
+//! repeat.
 
 mod catalog;
 mod causes;
@@ -12,6 +13,7 @@ pub(crate) mod deploys;
 mod entities;
 mod finding;
 mod outbox;
+mod public_roles;
 mod report;
 mod settings;
 mod tables;
@@ -59,7 +61,7 @@ use crate::store::sql::layout::NeededIndex;
 /// Most findings include their fix.
 ///
 /// ## Problems
-/// - Each [`Finding`]: a setup that loses, duplicates or reorders events without an error.
+/// - Each [`Finding`]: a setup that loses, duplicates, reorders or exposes events without an error.
 /// - An entity's table or one of its columns is missing, or its options are invalid.
 /// - A profile's `Except` or `SENSITIVE` lists an entity that does not use the profile.
 /// - A profile's `TENANT` names a field that none of its entities has.
@@ -165,7 +167,8 @@ pub(crate) async fn check_outbox(
         checker.check_engine().await?;
         checker.check_read_routing().await?;
         checker.check_binlog_format().await?;
-        checker.check_outbox_by_name(table).await
+        checker.check_outbox_by_name(table).await?;
+        checker.check_public_roles(&[table]).await
     };
     checks.await.map_err(catalog_error)?;
     Ok(checker.finish())
@@ -254,6 +257,9 @@ async fn run_checks(
             checker.check_declared_outbox(outbox, declared).await?;
         }
     }
+    let outboxes = distinct_outboxes(declared).into_iter().chain(relayed);
+    let tables = Vec::from_iter(outboxes.map(|outbox| &outbox.table));
+    checker.check_public_roles(&tables).await?;
     checker.check_rollback_on_timeout().await?;
     if entities.is_empty() {
         // The library's own tables may still have triggers.

@@ -58,7 +58,8 @@ impl Report {
 
     /// Turns the problems of the kind `finding` into notes.
     pub fn accept(mut self, finding: Finding) -> Self {
-        while let Some(index) = self.names.iter().position(|name| *name == Some(finding)) {
+        let is_accepted = |name: &Option<Finding>| name.is_some_and(|name| finding.covers(name));
+        while let Some(index) = self.names.iter().position(is_accepted) {
             self.names.remove(index);
             let problem = self.problems.remove(index);
             self.notes.push(format!("accepted: {problem}"));
@@ -79,6 +80,11 @@ impl Report {
     /// Returns true if [`accept`](Self::accept) applies to one of the problems.
     pub(crate) fn has_named_problem(&self) -> bool {
         self.names.iter().any(Option::is_some)
+    }
+
+    /// Returns true if [`accept`](Self::accept) can remove every problem.
+    pub(crate) fn is_acceptable(&self) -> bool {
+        self.names.iter().all(Option::is_some)
     }
 
     pub(crate) fn add_problem(&mut self, problem: String) {

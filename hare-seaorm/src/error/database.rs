@@ -211,8 +211,16 @@ pub(crate) fn is_denied_on(error: &DbErr, name: &str) -> bool {
     details.postgres_code == "42501" && contains_name(details.message, name)
 }
 
+/// Returns the database's message if the role lacks a privilege. PostgreSQL has the same code for a
+/// row that a policy rejects, which no `GRANT` fixes.
+pub(super) fn denial_message(error: &DbErr) -> Option<&str> {
+    let details = driver_details(error);
+    let is_policy = details.routine == Some("ExecWithCheckOptions");
+    (is_denied(error) || details.postgres_code == "42501" && !is_policy).then_some(details.message)
+}
+
 /// Returns true if `message` contains `name`, other than as a part of a longer name.
-fn contains_name(message: &str, name: &str) -> bool {
+pub(super) fn contains_name(message: &str, name: &str) -> bool {
     let continues = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     message.match_indices(name).any(|(start, _)| {
         !message[..start].ends_with(continues)

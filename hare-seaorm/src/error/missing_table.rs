@@ -57,7 +57,7 @@ pub(super) fn explain(message: &str) -> String {
 
 /// Returns the library's table that `message` names. No driver reports it in a field, and the words
 /// around it depend on the server's language.
-fn library_table_in(message: &str) -> Option<&str> {
+pub(super) fn library_table_in(message: &str) -> Option<&str> {
     message
         .split(|letter: char| !letter.is_alphanumeric() && !"_.-".contains(letter))
         .filter_map(|qualified| qualified.rsplit('.').next())

@@ -9,6 +9,7 @@
 //! in the outbox is never mistaken for one in the user's table. Tested in `tests/it/error.rs`.
 
 mod database;
+mod missing_privilege;
 mod missing_table;
 mod plain;
 
@@ -31,6 +32,7 @@ pub(crate) use self::database::{
     may_be_citus_rejection, violated_key_ends_with,
 };
 use self::database::{is_lock_timeout, lacks_temp_directory, retry_reason, unknown_table_message};
+pub(crate) use self::missing_privilege::EventTable;
 pub(crate) use self::missing_table::{SEARCH_PATH_HINT, library_tables, migration_hint};
 pub(crate) use self::plain::PlainCall;
 use crate::logs::{Chain, redaction};
@@ -144,8 +146,8 @@ pub enum Error {
         source: Cause,
     },
     /// One of the library's statements failed. Use [`Error::is_retryable`] to check whether a retry
-    /// may succeed. If a table is missing, or SQLite has no temporary directory, the message names
-    /// the fix.
+    /// may succeed. If a table or a privilege is missing, or SQLite has no temporary directory, the
+    /// message names the fix.
     #[error("the database failed while {during}{}", fix_suffix(.source))]
     Database {
         /// The operation that failed, such as "claiming events".
@@ -203,7 +205,9 @@ fn fix_suffix(source: &DbErr) -> String {
         return format!(": SQLite has no directory for temporary files: {TEMP_DIRECTORY_HINT}");
     }
     unknown_table_message(source)
-        .map(|message| format!(": {}", missing_table::explain(message)))
+        .map(missing_table::explain)
+        .or_else(|| missing_privilege::explain(source))
+        .map(|fix| format!(": {fix}"))
         .unwrap_or_default()
 }
 
@@ -388,9 +392,13 @@ impl Error {
 
     /// Converts the error of a statement that writes to the outbox `table`.
     ///
-    /// A missing table becomes an [`Error::Config`] that names the migrations to run. Any other
-    /// error is converted by [`database`](Self::database).
-    pub(crate) fn writing_to(table: &str, during: &'static str, source: DbErr) -> Self {
+    /// A missing table or privilege becomes an [`Error::Config`] that names the migrations or the
+    /// `GRANT` to run. Any other error is converted by [`database`](Self::database).
+    pub(crate) fn writing_to(table: EventTable<'_>, during: &'static str, source: DbErr) -> Self {
+        if let Some(problem) = table.explain_denial(&source) {
+            return ConfigError::new(problem).into();
+        }
+        let table = table.name;
         if !is_unknown_table(&source) {
             return Self::database(during, source);
         }

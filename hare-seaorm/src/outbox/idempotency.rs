@@ -23,7 +23,7 @@ use super::tenant::check_holder;
 use super::validation::missing_unique_key_error;
 use crate::connection::Conn;
 use crate::error::{
-    ConfigError, Error, ErrorClass, is_invisible_conflict, is_missing_unique_key,
+    ConfigError, Error, ErrorClass, EventTable, is_invisible_conflict, is_missing_unique_key,
     violated_key_ends_with,
 };
 use crate::event::{OutboxEntity, OutboxEvent};
@@ -158,7 +158,13 @@ async fn insert_run<E: OutboxEntity>(
     run: &[NewEvent],
 ) -> Result<InsertOutcome<E::Model>, Error> {
     let has_idempotency_key = run.iter().any(|event| event.idempotency_key.is_some());
-    let write_error = |source| Error::writing_to(E::default().table_name(), DURING, source);
+    let entity = E::default();
+    let table = EventTable {
+        schema: entity.schema_name(),
+        name: entity.table_name(),
+        privileges: "SELECT, INSERT",
+    };
+    let write_error = |source| Error::writing_to(table, DURING, source);
     match insert_new::<E>(conn, run).await {
         Ok(outcome) => Ok(outcome),
         Err(source) if !has_idempotency_key => Err(write_error(source)),

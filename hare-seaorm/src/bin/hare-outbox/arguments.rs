@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use hare_seaorm::capture::Finding;
 use hare_seaorm::relay::DeadLetterFilter;
 use uuid::Uuid;
 
+use crate::findings::finding_parser;
 use crate::times::{parse_age, parse_since, parse_until};
 
 const EXIT_STATUS: &str = "\
@@ -198,8 +200,12 @@ pub(crate) enum Command {
     EraseTenant(EraseTenantOptions),
     /// Serve the web dashboard
     Serve(ServeOptions),
-    /// Check the outbox table's columns, indexes and sequence
-    Check,
+    /// Check the outbox table's columns, indexes, sequence and privileges
+    Check {
+        /// Report the problems of this kind as notes; can be repeated
+        #[arg(long, value_name = "FINDING", value_parser = finding_parser())]
+        accept: Vec<Finding>,
+    },
     /// Print the library's migrations as SQL, without connecting
     ///
     /// Apply each step once, in order, with your migration tool. Later releases only append steps.
@@ -332,7 +338,7 @@ impl Command {
             }
             Self::Serve(_)
             | Self::EraseTenant(_)
-            | Self::Check
+            | Self::Check { .. }
             | Self::Cancel { .. }
             | Self::Sql(_) => "this command covers the whole outbox\nhint: omit --subscription",
             _ => return None,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use hare_seaorm::__private::{correct_topic, has_subscriptions, require_table, retry_and_probe};
 use hare_seaorm::admin::{Cleanup, Counts, OutboxAdmin, TopicPause};
+use hare_seaorm::capture::{Finding, Report};
 use hare_seaorm::outbox::Cancellation;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{Error, ListenNotifyWakeup, OutboxWakeup};
@@ -237,7 +238,7 @@ impl Session {
             Command::EraseTenant(options) => {
                 erase_tenant::run(&self.admin(), &self.output, &options).await
             }
-            Command::Check => self.check().await,
+            Command::Check { accept } => self.check(accept).await,
             Command::Sql(_) => unreachable!("`sql` runs without a session"),
         }
     }
@@ -649,8 +650,9 @@ impl Session {
     }
 
     /// Checks the table and prints the report. Only problems fail the check, not warnings.
-    async fn check(&self) -> CommandResult {
+    async fn check(&self, accepted: Vec<Finding>) -> CommandResult {
         let report = self.admin().check().await?;
+        let report = accepted.into_iter().fold(report, Report::accept);
         self.output.print_report(&report)?;
         if report.problems().is_empty() {
             Ok(Outcome::Success)

@@ -4,6 +4,7 @@ mod arguments;
 mod commands;
 mod erase_tenant;
 mod errors;
+mod findings;
 mod json;
 mod operator;
 mod outages;

@@ -7,6 +7,7 @@ use sea_orm::sea_query::{ArrayType, TableRef};
 use sea_orm::{EntityTrait, IdenStatic, Iterable};
 
 use super::table_name::TableName;
+use crate::error::EventTable;
 use crate::outbox::OutboxEntity;
 use crate::wakeup::OutboxWakeup;
 
@@ -40,6 +41,15 @@ impl AnyOutbox {
                 .collect(),
             tenant: O::tenant_column().map(|(column, kind)| (column.as_str(), kind)),
             wakeup: O::wakeup,
+        }
+    }
+
+    /// Describes the table for the errors of a captured write.
+    pub(crate) fn event_table(&self) -> EventTable<'_> {
+        EventTable {
+            schema: self.table.schema.as_deref(),
+            name: &self.table.table,
+            privileges: "INSERT",
         }
     }
 }

@@ -296,7 +296,7 @@ async fn insert_events(
     for group in events.chunk_by(NewEvent::can_share_statement) {
         attribution::as_library(store::write::insert::insert(conn, &outbox.table_ref, group))
             .await
-            .map_err(|source| Error::writing_to(&outbox.table.table, WRITING_EVENT, source))?;
+            .map_err(|source| Error::writing_to(outbox.event_table(), WRITING_EVENT, source))?;
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::data::table_name::{TableName, table_ref};
 use crate::capture::sql::{literal, regclass};
 use crate::check::checker::{Checker, format_names};
-use crate::check::finding::Finding;
+use crate::check::public_roles::API_ROLES;
 use crate::check::report::Level;
 use crate::error::library_tables;
 use crate::store::sql::table::quoted;
@@ -20,10 +20,11 @@ use crate::store::sql::table::quoted;
 /// Returns a row for each table and grantee through which a restricted role has too much access.
 ///
 /// `{entity}` is the entity's table, `{outboxes}` are the tables that get its events, and
-/// `{library_tables}` are the names to look for in their schemas.
+/// `{library_tables}` are the names to look for in their schemas. It omits `PUBLIC` and the
+/// `{api_roles}`, which have [their own check](crate::check::public_roles).
 const OPEN_GRANTS: &str = include_str!("exposure.sql");
 
-/// Privileges that one role, or `PUBLIC`, should not have on one table. Names are quoted.
+/// Privileges that one role should not have on one table. Names are quoted.
 #[derive(FromQueryResult)]
 struct OpenGrant {
     table_name: String,
@@ -33,8 +34,8 @@ struct OpenGrant {
 }
 
 impl Checker<'_> {
-    /// Adds one finding for each grantee that the library's tables are open to. It is a problem
-    /// only for a public role, because the application's own roles may need their privileges.
+    /// Adds one finding for each grantee that the library's tables are open to. It is only a
+    /// warning, because the application's own roles may need their privileges.
     pub(in crate::check) async fn check_exposure(
         &mut self,
         entities: &[&'static AnyEntity],
@@ -49,11 +50,7 @@ impl Checker<'_> {
         }
         found.sort_by(|(_, a), (_, b)| a.grantee.cmp(&b.grantee));
         for grants in found.chunk_by(|(_, a), (_, b)| a.grantee == b.grantee) {
-            let level = match grants[0].1.grantee.as_str() {
-                "PUBLIC" | "anon" | "authenticated" => Level::Silent(Finding::PublicEvents),
-                _ => Level::Warning,
-            };
-            self.add(level, describe(grants));
+            self.add(Level::Warning, describe(grants));
         }
         Ok(())
     }
@@ -92,6 +89,7 @@ fn open_grants_query(entity: &AnyEntity) -> Statement {
         "entity" => regclass(entity),
         "outboxes" => outboxes.clone(),
         "library_tables" => library_tables.clone(),
+        "api_roles" => API_ROLES.map(literal).join(", "),
         text => text.to_owned(),
     });
     Statement::from_string(DbBackend::Postgres, sql.collect::<String>())

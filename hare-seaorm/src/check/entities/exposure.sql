@@ -54,16 +54,17 @@ WITH outboxes AS (
     c.privilege = 'INSERT' AND t.gets_events AND a.writes_some AS is_needed
   FROM tables AS t
   JOIN grants AS g ON g.table_oid = t.oid AND g.grantee <> t.relowner
+  JOIN pg_catalog.pg_roles AS r ON r.oid = g.grantee AND r.rolname NOT IN ({api_roles})
   JOIN commands AS c ON c.privilege = g.privilege_type
   JOIN access AS a ON has_schema_privilege(a.subject, t.relnamespace, 'USAGE')
-    AND CASE WHEN g.grantee = 0 THEN true ELSE pg_has_role(a.subject, g.grantee, 'USAGE') END
+    AND pg_has_role(a.subject, r.oid, 'USAGE')
   -- A role that has nothing to do with the entity, such as a relay's, got its grant on purpose.
-  WHERE a.uses_entity OR g.grantee = 0 OR g.grantee IN (
+  WHERE a.uses_entity OR g.grantee IN (
     SELECT x.grantee FROM pg_catalog.pg_default_acl AS d, aclexplode(d.defaclacl) AS x
     WHERE d.defaclobjtype = 'r' AND d.defaclnamespace IN (0, t.relnamespace))
 )
 SELECT CAST(CAST(h.oid AS regclass) AS text) AS table_name,
-  CASE WHEN h.grantee = 0 THEN 'PUBLIC' ELSE CAST(CAST(h.grantee AS regrole) AS text) END AS grantee,
+  CAST(CAST(h.grantee AS regrole) AS text) AS grantee,
   bool_or(h.is_needed) AS needs_insert
 FROM held AS h GROUP BY h.oid, h.grantee
 HAVING bool_or(NOT h.is_needed AND NOT h.gains_nothing

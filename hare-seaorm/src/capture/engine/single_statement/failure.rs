@@ -64,7 +64,7 @@ pub(super) fn fall_back_or_fail(
         return Err(Error::unsupported(what, reason).into());
     }
     match failed_outbox(entity, &error, sql) {
-        Some(outbox) => Err(Error::writing_to(&outbox.table.table, WRITING_EVENT, error).into()),
+        Some(outbox) => Err(Error::writing_to(outbox.event_table(), WRITING_EVENT, error).into()),
         None => Err(error),
     }
 }
@@ -83,7 +83,8 @@ fn failed_outbox<'e>(entity: &'e AnyEntity, error: &DbErr, sql: &str) -> Option<
 /// the start of the INSERT into that table.
 fn is_caused_by(outbox: &AnyOutbox, error: &DbErr, sql: &str) -> bool {
     match error_location(error) {
-        None => false,
+        // A missing privilege has no location.
+        None => outbox.event_table().explain_denial(error).is_some(),
         Some(ErrorLocation::Table(table)) => table == outbox.table.table,
         // PostgreSQL's position is 1-based and counts characters, not bytes.
         Some(ErrorLocation::Position(position)) => sql
