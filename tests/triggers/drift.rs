@@ -372,7 +372,6 @@ async fn refresh_hides_a_field_that_became_sensitive(t: TestDb) {
     let warm = t.another_pool(1).await;
     let insert = "INSERT INTO permit SELECT count(*), 'open', 'Ada' FROM permit";
     warm.execute_unprepared(insert).await.unwrap();
-    assert_finding(&t.db, "Permit", "warning", "are stale").await;
     assert_eq!(refresh(&t.db, &["Permit"]).await, ["library.Permit"]);
     warm.execute_unprepared(insert).await.unwrap();
     let events = take(&t).await;

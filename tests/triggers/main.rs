@@ -25,6 +25,7 @@ mod library_writes;
 #[path = "../transports/logs.rs"]
 mod logs;
 mod nested;
+mod omitted;
 mod options;
 mod parent_keys;
 mod partitions;

@@ -126,6 +126,8 @@ pub(super) struct Outbox {
 #[derive(Deserialize)]
 pub(super) struct InstalledFunction {
     pub(super) body: String,
+    /// Lists the [newly published](super::emitted) columns.
+    pub(super) comment: Option<String>,
     /// Whether it is `SECURITY DEFINER` with a safe `search_path`.
     pub(super) is_secured: bool,
     /// Whether a role other than the owner has `EXECUTE`.

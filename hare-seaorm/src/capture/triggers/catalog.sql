@@ -51,7 +51,7 @@ SELECT CAST(json_build_object(
       'is_readable', has_table_privilege(o.oid, 'SELECT'))
     FROM relation o WHERE o.role <> 'table' ORDER BY o.role DESC),
   'function', (
-    SELECT json_build_object('body', f.prosrc,
+    SELECT json_build_object('body', f.prosrc, 'comment', obj_description(f.oid, 'pg_proc'),
       'is_secured', f.prosecdef
         AND coalesce('search_path=pg_catalog, pg_temp' = ANY (f.proconfig), false),
       'is_granted', EXISTS (SELECT FROM aclexplode(coalesce(f.proacl, acldefault('f', f.proowner)))

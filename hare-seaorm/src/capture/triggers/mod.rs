@@ -111,6 +111,11 @@
 //! or lack this process's wakeup or transaction ids. On other databases, it warns that the option
 //! does nothing.
 //!
+//! It is also a problem if the triggers emit a field that this process omits, so [`refresh`] them
+//! before a version with a newly `sensitive` field starts. After a rollback, the previous version
+//! still starts, unless the newer one has published a field that the previous one marks
+//! `sensitive`. That exemption also applies to a new version that only reverts the last refresh.
+//!
 //! In a process that lacks the option, the check reports a problem. In the other processes, it
 //! warns if the outbox's latest 1,000 events include likely duplicates from the past day. During a
 //! [rename](#renaming-a-table), an old process warns about the view.
@@ -125,6 +130,7 @@
 
 mod catalog;
 pub(crate) mod duplicates;
+pub(crate) mod emitted;
 mod function;
 mod script;
 pub(super) mod session;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use itertools::Itertools;
 
 use super::catalog::{ROW_TRIGGER, Table, ViewedTable};
+use super::emitted;
 use super::function::{Function, VARIABLES};
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::engine::mark::{self, ANNOUNCED_ROWS, MARK};
@@ -111,6 +112,9 @@ pub(super) fn install(
 ) -> String {
     let name = format!("{}()", table.qualified_function(entity));
     let mut steps = vec![create_function(&name, function), secure(&name, table)];
+    if let Some(old) = &table.function {
+        steps.extend(emitted::record(entity, &name, old, &function.logic));
+    }
     if !is_complete(entity, table) || table.triggers.iter().any(|trigger| !trigger.is_enabled) {
         steps.insert(0, drop_triggers(entity, table));
         steps.extend(triggers(entity, table).iter().map(|trigger| {

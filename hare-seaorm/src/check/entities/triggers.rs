@@ -6,15 +6,15 @@ use sea_orm::{DbBackend, DbErr};
 
 use crate::capture::data::any_entity::AnyEntity;
 use crate::capture::triggers::status::Status;
-use crate::capture::triggers::{duplicates, unwanted};
+use crate::capture::triggers::{duplicates, emitted, unwanted};
 use crate::check::causes::Case;
 use crate::check::checker::Checker;
 use crate::check::finding::Finding;
 use crate::check::report::Level;
 
 impl Checker<'_> {
-    /// Reports missing, disabled and stale triggers, and duplicate events. Returns the entities
-    /// whose triggers work, followed by all others.
+    /// Reports missing, disabled and stale triggers, exposed fields and duplicate events. Returns
+    /// the entities whose triggers work, followed by all others.
     pub(in crate::check) async fn check_triggers(
         &mut self,
         entities: &[&'static AnyEntity],
@@ -32,6 +32,12 @@ impl Checker<'_> {
             }
         }
         if self.conn.backend() == DbBackend::Postgres {
+            // Working triggers are current, so they emit the entity's own fields.
+            for entity in uncovered.iter().filter(|entity| entity.has_triggers) {
+                if let Some(problem) = emitted::problem(self.conn, entity).await? {
+                    self.add_trigger_finding(Finding::ExposedField.into(), entity, problem);
+                }
+            }
             for (subject, warning) in unwanted::warnings(self.conn, entities).await? {
                 let cause = warning.replace(&format!("`{subject}`"), "``");
                 self.add_case(Level::Warning, &cause, Case::of(subject), warning);
