@@ -55,9 +55,11 @@ async fn stored_triggers_are_replaced_by_a_refresh(dumps: DumpsSinceE72e732) {
         // The dumps have no privileges, and a refresh would restore this one.
         t.execute("REVOKE ALL ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC")
             .await;
-        assert_eq!(stale_warnings(&t).await, 1, "{baseline:?}");
+        // The triggers have not changed since 0.2.0.
+        let stale = usize::from(!Baseline::since("54dcd03").contains(&baseline));
+        assert_eq!(stale_warnings(&t).await, stale, "{baseline:?}");
         let refreshed = triggers::refresh().run(&t.db).await.unwrap();
-        assert_eq!((refreshed.len(), stale_warnings(&t).await), (1, 0));
+        assert_eq!((refreshed.len(), stale_warnings(&t).await), (stale, 0));
         assert_one_event_per_write(&t, 2).await;
         let removed = triggers::remove().run(&t.db).await.unwrap();
         assert_eq!(removed, ["library.Fine"]);
