@@ -65,6 +65,7 @@ mod outbox_columns;
 mod parent_key_checks;
 mod parent_keys;
 mod profile;
+mod raw_sql;
 mod restricted;
 mod schema_caches;
 mod schema_changes;

@@ -254,11 +254,11 @@ async fn a_capturing_connection_refuses_raw_sql_that_writes_captured_rows(t: Mar
     check(&txn, t.backend).await;
     txn.commit().await.unwrap();
     if t.backend == Backend::Postgres {
-        // A query must not precede `LOCK`, so this script is refused only after it has run.
+        // A query must not precede `LOCK`, so this script is refused after the lock.
         let txn = db.begin().await.unwrap();
         let script = "LOCK wagon; DELETE FROM wagon";
         txn.execute_unprepared(script).await.unwrap_err();
-        txn.commit().await.unwrap_err();
+        txn.commit().await.unwrap();
     }
     assert_eq!((t.count("volume").await, t.count("seal").await), (3, 2));
     assert_eq!(t.count("shelf WHERE room = 3").await, 2);

@@ -13,6 +13,7 @@
 mod capture;
 mod equivalence;
 mod load;
+mod raw_sql;
 mod strategies;
 mod together;
 

@@ -99,6 +99,10 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
         "key_column_usage",
         ".sqlite_schema",
         "referable",
+        // The views and partitions behind an uncaptured table.
+        "pg_partition_ancestors(c.oid) a, ",
+        "pragma_database_list UNION",
+        "information_schema.views",
         // The fingerprint and the settings of a session that needs a side connection.
         "SELECT CAST(/*!80000",
         "SELECT CAST(DATABASE() AS CHAR), CAST(CURRENT_ROLE()",

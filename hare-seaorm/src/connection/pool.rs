@@ -72,8 +72,9 @@ use super::transaction::{Transaction, begin_with_options, commit_if_ok, impl_tra
 /// # Limitations
 /// The following statements are rejected with [`Error::Unsupported`](crate::Error::Unsupported):
 ///
-/// - raw SQL that writes captured rows, unless they have [triggers](crate::capture::triggers)
-///   or the call is inside [`without_capture`](crate::without_capture);
+/// - raw SQL that may write captured rows, and any write to them through a view or partition,
+///   unless they have [triggers](crate::capture::triggers) or the call is inside
+///   [`without_capture`](crate::without_capture);
 /// - a statement with a `WITH` clause that writes captured rows, even if the main statement is a
 ///   `SELECT`;
 /// - a captured write with a `RETURNING` clause other than those that SeaORM generates;

@@ -1,4 +1,5 @@
-//! A short-lived, per-pool cache of schema information. Capture stores foreign keys in it.
+//! A short-lived, per-pool cache of schema information. Capture stores foreign keys, views and
+//! routines in it.
 
 use std::any::{Any, TypeId};
 use std::collections::HashMap;
@@ -11,11 +12,12 @@ use sea_orm::DbErr;
 /// How long a cached value is used before it is loaded again.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// Caches one value, and one fact per entity, for [`MAX_AGE`].
+/// Caches one value, one fact per entity, and the descriptions of objects for [`MAX_AGE`].
 #[derive(Debug, Default)]
 pub(crate) struct SchemaCache {
     entry: Mutex<Option<Entry>>,
     confirmed_at: Mutex<HashMap<TypeId, Instant>>,
+    objects: Mutex<HashMap<String, Entry>>,
 }
 
 #[derive(Debug, Clone)]
@@ -56,6 +58,34 @@ impl SchemaCache {
             value: Arc::<T>::clone(&value),
         });
         Ok(value)
+    }
+
+    /// Like [`get_or_load`](Self::get_or_load), for the description of the object `key`.
+    pub(crate) async fn get_or_load_object<T: Any + Send + Sync>(
+        &self,
+        key: String,
+        load: impl Future<Output = Result<T, DbErr>>,
+    ) -> Result<Arc<T>, DbErr> {
+        let cached = self.objects.lock().get(&key).cloned();
+        if let Some(entry) = cached.filter(Entry::is_fresh)
+            && let Ok(value) = entry.value.downcast()
+        {
+            return Ok(value);
+        }
+        let value = Arc::new(load.await?);
+        let entry = Entry {
+            loaded_at: Instant::now(),
+            value: Arc::<T>::clone(&value),
+        };
+        let mut objects = self.objects.lock();
+        objects.retain(|_, entry| entry.is_fresh());
+        objects.insert(key, entry);
+        Ok(value)
+    }
+
+    /// Discards the descriptions of objects, because the application is about to run DDL.
+    pub(crate) fn forget_objects(&self) {
+        self.objects.lock().clear();
     }
 
     /// Returns the result of `check`, which is skipped if it was recently true for `entity`.

@@ -3,7 +3,8 @@
 //! *Captured writes* (writes that also emit change events) return [`DbErr`], so that existing call
 //! sites do not have to change. An [`Error`] is wrapped as the source of [`DbErr::TryIntoErr`], the
 //! only variant that can hold an arbitrary error. [`Error::find`] extracts the wrapped error. An
-//! error that the write could also get without capture is not wrapped ([`PlainCall`]).
+//! error that the write could also get without capture is not wrapped ([`PlainCall`]), and neither
+//! is the [`refusal`] of raw SQL.
 //!
 //! Invariant: [`DbErr::sql_err`] returns `None` for a wrapped [`Error`], so a constraint violation
 //! in the outbox is never mistaken for one in the user's table. Tested in `tests/it/error.rs`.
@@ -12,13 +13,14 @@ mod database;
 mod missing_privilege;
 mod missing_table;
 mod plain;
+mod refusal;
 
 use std::any::Any;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use sea_orm::DbErr;
+use sea_orm::{DbErr, RuntimeErr};
 use uuid::Uuid;
 
 pub(crate) use self::database::{
@@ -287,6 +289,7 @@ impl Error {
     pub(crate) fn wrapped(error: &DbErr) -> Option<&Error> {
         match error {
             DbErr::TryIntoErr { source, .. } => source.downcast_ref(),
+            DbErr::Exec(RuntimeErr::Internal(text)) => refusal::find(text),
             _ => None,
         }
     }

@@ -139,8 +139,8 @@ impl<'t, 'a> TokenCursor<'t, 'a> {
     /// not a word or a quoted name.
     pub(crate) fn take_identifier(&mut self) -> Option<String> {
         let identifier = match self.peek()? {
-            // PostgreSQL folds unquoted identifiers to lower case.
-            Token::Word(word) if self.backend == DbBackend::Postgres => word.to_lowercase(),
+            // PostgreSQL folds the ASCII letters of unquoted identifiers to lower case.
+            Token::Word(word) if self.backend == DbBackend::Postgres => word.to_ascii_lowercase(),
             Token::Word(word) => word.to_owned(),
             Token::Quoted(text, '[') => text.to_owned(),
             Token::Quoted(text, quote) => {

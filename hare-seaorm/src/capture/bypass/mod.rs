@@ -93,7 +93,8 @@ const MAX_RECORDED_BYPASSES: usize = 1_000;
 ///
 /// The detector reads the table name from the SQL text, so it does not attribute a write to a view
 /// to the underlying table. If the entity or the statement names no schema, a table with the same
-/// name in another schema is treated as the captured table.
+/// name in another schema is treated as the captured table. If it does not understand a write, it
+/// reports an `UPDATE` of each captured table that the statement names.
 ///
 /// An operation that the entity's `operations(...)` leaves out is not reported, unless another
 /// entity on the same table captures it. A statement is reported even if it fails.

@@ -47,6 +47,7 @@
 //!   [`batches`] decides how many rows it holds in memory at a time. [`checkpoint`] saves the
 //!   [position](backfill_position) of a subscription's backfill.
 //! - [`written_tables`] rejects a `WITH` clause that would change captured rows without events.
+//! - [`indirect_writes`] follows a write through views, partitions and routines.
 //! - [`redirect`] rejects a write that is redirected to another table and would miss events there.
 //!
 //! Invariant: the engine writes a row and its event atomically, in one statement or in one call of
@@ -65,6 +66,7 @@ pub(super) mod checkpoint;
 pub(super) mod citus;
 pub(super) mod emit;
 pub(super) mod find;
+pub(super) mod indirect_writes;
 mod long_write;
 pub(super) mod mark;
 mod multi_statement;

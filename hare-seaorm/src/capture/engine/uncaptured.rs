@@ -12,6 +12,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, QueryResult};
 use super::cascade::UncapturedRows;
 use super::find::keys::{ambiguous_rows, matches_any, scalar_or_tuple, values_per_list};
 use super::find::shards;
+use super::indirect_writes::reads_row_count;
 use super::mark;
 use super::path::WriteFacts;
 use super::restrict::{row_list, within_bind_limit};
@@ -21,8 +22,10 @@ use super::selection::{LockedWrite, Selection};
 use super::write::{Action, Write};
 use crate::capture::data::{Operation, TableName};
 use crate::capture::schema::catalog::columns_changed_by_upsert;
+use crate::capture::schema::catalog::indirect::indirections;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
+use crate::capture::schema::registry;
 use crate::capture::sql::Clauses;
 use crate::connection::{Conn, attribution};
 use crate::error::Error;
@@ -96,6 +99,19 @@ impl CascadingWrite {
             fallback: None,
         }
     }
+}
+
+/// Returns true if `write`, whose target is `table`, goes through a view or a partition.
+pub(crate) async fn is_indirect(
+    conn: Conn<'_>,
+    table: &TableName,
+    write: &Write,
+) -> Result<bool, DbErr> {
+    let keeps_count = write.operation == Operation::Insert
+        && reads_row_count(write.body.as_str(), conn.backend());
+    Ok(!keeps_count
+        && registry::all().next().is_some()
+        && !indirections(conn, table).await?.is_empty())
 }
 
 /// Looks up the foreign keys that `write` triggers on the uncaptured `table`. Returns `None` if the

@@ -8,15 +8,17 @@ use sea_orm::sea_query::TableName as QueryTableName;
 use sea_orm::sea_query::audit::{AccessType, AuditTrait, QueryAccessAudit};
 use sea_orm::{DbBackend, DbErr, Statement};
 
-use crate::capture::data::{AnyEntity, Operation, TableName, same_name};
-use crate::capture::schema::catalog::all_foreign_keys;
+use super::indirect_writes::ReachedTables;
+use crate::capture::data::{AnyEntity, Operation, TableName};
+use crate::capture::schema::catalog::{all_foreign_keys, columns_changed_by_assignments};
 use crate::capture::schema::foreign_keys::{Action, ForeignKeys, ParentChange};
-use crate::capture::schema::lookup::cascades_of_uncaptured;
+use crate::capture::schema::lookup::{cascades_of_uncaptured, recent_foreign_keys};
 use crate::capture::schema::registry::{is_same_table, possible_tables, resolve_table};
-use crate::capture::sql::{BypassKind, WrittenTable, assigned_columns, written_tables};
+use crate::capture::sql::{
+    BypassKind, Naming, Script, WrittenColumns, WrittenTable, written_tables,
+};
 use crate::connection::{Conn, DataStatement};
 use crate::error::Error;
-use crate::sql::Tokenizer;
 
 /// Checks the writes in a SELECT or a standalone `WITH` query, none of which gets events.
 ///
@@ -52,50 +54,64 @@ pub(crate) async fn check_with_clause(
             return reject(format!("the captured table `{}`", table.name));
         }
     }
-    for table in written_tables(sql, conn.backend()) {
-        if !dependent_entities(conn, &table, sql).await?.is_empty() {
-            let name = table.name;
+    let mut written = ReachedTables::new(Script::of(sql, conn.backend()), sql, conn.backend());
+    while let Some(reached) = written.next(conn).await? {
+        let (table, name) = (&reached.table, &reached.table.name);
+        if let Some(through) = &reached.through
+            && !own_entities(conn, table).await?.is_empty()
+        {
+            return reject(format!("the captured table `{name}` through `{through}`"));
+        }
+        if !dependent_entities(conn, table).await?.is_empty() {
             return reject(format!("rows of `{name}` referenced by captured rows"));
         }
     }
     Ok(())
 }
 
-/// Returns the entities that must see what `sql` may do to `table`, or to rows that reference it.
+/// Returns the entities that must see what a statement may do to `table`, or to rows that reference
+/// it.
 pub(crate) async fn changed_entities(
     conn: Conn<'_>,
     table: &WrittenTable,
-    sql: &str,
+) -> Result<Vec<&'static AnyEntity>, DbErr> {
+    let mut entities = own_entities(conn, table).await?;
+    entities.extend(dependent_entities(conn, table).await?);
+    Ok(entities)
+}
+
+/// Returns the entities on `table` that must see what a statement may do to it.
+pub(crate) async fn own_entities(
+    conn: Conn<'_>,
+    table: &WrittenTable,
 ) -> Result<Vec<&'static AnyEntity>, DbErr> {
     let (backend, mut entities) = (conn.backend(), Vec::new());
     for captured in possible_tables(&table.name, backend) {
-        if is_same_table(conn, &captured.name, &table.name).await? {
+        if table.naming != Naming::Exact || is_same_table(conn, &captured.name, &table.name).await?
+        {
             entities.extend(&captured.entities);
         }
     }
     // Even if an entity captures no updates, one must not move a row to another key.
     let moves_row = |entity: &AnyEntity| {
-        let assigned = assigned_columns(sql, backend);
         let mut fixed = entity.fixed_columns().chain(entity.fixed_key());
-        fixed.any(|column| (assigned.iter()).any(|it| same_name(it, column.name, backend)))
+        fixed.any(|column| table.columns.may_change(column.name, backend))
     };
     let updates = table.operations.contains(&Operation::Update);
     entities.retain(|it: &&AnyEntity| table.is_captured_by(it) || (updates && moves_row(it)));
-    entities.extend(dependent_entities(conn, table, sql).await?);
     Ok(entities)
 }
 
-/// Returns the entities whose rows may change through foreign keys when `sql` writes `table`.
+/// Returns the entities whose rows may change through foreign keys when a statement writes `table`.
 async fn dependent_entities(
     conn: Conn<'_>,
     table: &WrittenTable,
-    sql: &str,
 ) -> Result<Vec<&'static AnyEntity>, DbErr> {
     let (backend, name) = (conn.backend(), &table.name);
     if table.kind == BypassKind::Truncate {
         // Only `CASCADE` empties the referencing tables, whatever their keys' actions are:
         // <https://www.postgresql.org/docs/current/sql-truncate.html>.
-        if !Tokenizer::new(sql, backend).any(|token| token.is_keyword("cascade")) {
+        if !table.truncates_children {
             return Ok(Vec::new());
         }
         let mut keys = all_foreign_keys(conn).await?;
@@ -105,17 +121,33 @@ async fn dependent_entities(
         let keys = ForeignKeys::cascading(keys, backend);
         return Ok(keys.reachable_entities(name, &ParentChange::Delete));
     }
+    let reached_by = |change| async move {
+        let found = cascades_of_uncaptured(conn, name, change).await?;
+        Ok::<_, DbErr>(found.map_or_default(|it| it.keys.reachable_entities(name, &it.cause)))
+    };
     let mut entities = Vec::new();
-    for operation in &table.operations {
-        let change = match operation {
-            Operation::Insert => continue,
-            // The parser does not report an assignment's table, so assume that it is this one.
-            Operation::Update => ParentChange::update_of(&assigned_columns(sql, backend)),
-            Operation::Delete => ParentChange::Delete,
+    if table.operations.contains(&Operation::Delete) {
+        entities = reached_by(ParentChange::Delete).await?;
+    }
+    if table.operations.contains(&Operation::Update) {
+        let (changed, matched) = match &table.columns {
+            WrittenColumns::Listed { changed, matched } => (changed.clone(), &matched[..]),
+            WrittenColumns::Any => {
+                let keys = recent_foreign_keys(conn).await?;
+                let referenced = keys.referencing(name).flat_map(|key| &key.referenced);
+                (referenced.cloned().collect(), &[][..])
+            }
         };
-        if let Some(found) = cascades_of_uncaptured(conn, name, change).await? {
-            entities.extend(found.keys.reachable_entities(name, &found.cause));
+        let mut updated = Vec::new();
+        if !changed.is_empty() {
+            updated = reached_by(ParentChange::update_of(&changed)).await?;
         }
+        if !updated.is_empty() && !matched.is_empty() {
+            let changed =
+                columns_changed_by_assignments(conn, name, &changed, matched, &[]).await?;
+            updated = reached_by(ParentChange::update_of(&changed)).await?;
+        }
+        entities.extend(updated);
     }
     Ok(entities)
 }
@@ -142,6 +174,7 @@ pub(crate) fn tables_of(statement: DataStatement<'_>, backend: DbBackend) -> Vec
     // a `WITH` clause first.
     written_tables(&build_statement(statement, backend).sql, backend)
         .into_iter()
+        .filter(|table| table.naming != Naming::Mentioned)
         .map(|table| table.name)
         .collect()
 }

@@ -141,7 +141,7 @@ pub(crate) async fn cascades_of_uncaptured(
 ///
 /// The library's [`Connection`](crate::Connection) and its transactions cache the keys for that
 /// long. Any other connection has no such cache, and gets the current keys.
-async fn recent_foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
+pub(crate) async fn recent_foreign_keys(conn: Conn<'_>) -> Result<Arc<ForeignKeys>, DbErr> {
     match conn.schema_cache() {
         Some(cache) => cache.get_or_load(catalog::foreign_keys(conn)).await,
         None => catalog::foreign_keys(conn).await,

@@ -3,7 +3,7 @@
 use itertools::Itertools;
 use sea_orm::DbBackend;
 
-use super::written_table::{WrittenTable, parse_statement, parse_table_references, to_table_name};
+use super::written_table::{WrittenTable, parse_table_references, parse_write, to_table_name};
 use crate::capture::data::operation::Operation::{self, Delete, Insert, Update};
 use crate::capture::data::table_name::TableName;
 use crate::sql::{Token, TokenCursor, Tokenizer};
@@ -63,6 +63,14 @@ pub(crate) fn raising_trigger(create_trigger: &str, action: &str) -> Option<(Ope
     })
 }
 
+/// Returns the operation that fires a SQLite trigger.
+pub(crate) fn trigger_operation(create_trigger: &str) -> Option<Operation> {
+    Tokenizer::new(create_trigger, SQLITE).find_map(|token| {
+        let is_token = |operation: &Operation| token.is_keyword(operation.as_str());
+        [Insert, Update, Delete].into_iter().find(is_token)
+    })
+}
+
 /// Returns true for a SQLite `AFTER` trigger whose writes to its `table` all select the trigger's
 /// own row, by its rowid or by the columns of `key`.
 pub(crate) fn writes_only_own_row(create_trigger: &str, table: &str, key: &[&str]) -> bool {
@@ -73,7 +81,7 @@ pub(crate) fn writes_only_own_row(create_trigger: &str, table: &str, key: &[&str
     let mut statements = statements.map(|statement| TokenCursor::new(statement, SQLITE));
     is_after
         && statements.all(|mut cursor| {
-            let mut written = parse_statement(cursor.clone()).into_iter();
+            let mut written = parse_write(cursor.clone()).into_iter().flatten();
             let mut matched = Vec::new();
             if cursor.skip_past("where") && !cursor.clone().skip_past("or") {
                 while !cursor.is_at_end() {
@@ -114,7 +122,7 @@ pub(crate) fn tables_written_in_body(body: &str, backend: DbBackend) -> Vec<Writ
             if cursor.is_at_any(&["for", "key", "or"]) {
                 cursor.advance();
             } else if cursor.is_at_any(WRITES) && !is_call {
-                tables.extend(parse_statement(cursor.clone()));
+                tables.extend(parse_write(cursor.clone()).into_iter().flatten());
             }
             cursor.advance();
         }
@@ -166,7 +174,7 @@ pub(crate) fn view_sources(definition: &str, backend: DbBackend) -> Vec<TableNam
     let mut sources = Vec::new();
     while cursor.skip_past("from") {
         let clause = cursor.take_until_keyword(&["from", "where", "group", "order", "select"]);
-        let tables = parse_table_references(clause);
+        let (tables, _) = parse_table_references(clause);
         sources.extend(tables.into_iter().map(|table| to_table_name(table.name)));
     }
     sources

@@ -4,8 +4,7 @@
 //! conflict clause. [`Clauses`] and [`InsertParts`] recover them from the rendered statement, a
 //! [`Fragment`](crate::sql::Fragment).
 //!
-//! [`written_tables`] and [`redact_literals`] accept any SQL text, including raw SQL from the
-//! application.
+//! [`Script`] and [`redact_literals`] accept any SQL text, including raw SQL from the application.
 
 mod assigned_value;
 mod clauses;
@@ -18,8 +17,10 @@ mod quote;
 mod redact;
 mod rewrite;
 mod row_filter;
+mod script;
 mod subqueries;
 mod volatility;
+mod written_columns;
 mod written_table;
 
 pub(crate) use assigned_value::{may_change, table_after};
@@ -29,7 +30,9 @@ pub(crate) use placeholders::numbered_statement;
 pub(crate) use quote::{MAX_IDENTIFIER_LEN, expr_text, literal, quoted, quoted_table, regclass};
 pub(crate) use redact::redact_literals;
 pub(crate) use row_filter::{MAX_LIMIT, RowFilter};
+pub(crate) use script::{Call, Script, session_prefix_len, written_tables};
 pub(crate) use subqueries::{Sources, with_locking_subqueries, without_shared_locks};
 pub(crate) use volatility::{Volatility, reads_clock};
+pub(crate) use written_columns::{WrittenColumns, assigned_columns};
 pub use written_table::BypassKind;
-pub(crate) use written_table::{WrittenTable, assigned_columns, written_tables};
+pub(crate) use written_table::{Naming, WrittenTable};

@@ -3,16 +3,17 @@
 use sea_orm::sea_query::Query;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
+use super::raw::check_indirect;
 use super::target::target_entity;
 use crate::capture::data::{AnyEntity, Column};
 use crate::capture::engine::capture_off;
 use crate::capture::engine::plan::Plan;
 use crate::capture::engine::run::{Handled, run};
-use crate::capture::engine::uncaptured::{self, StatementOutput};
+use crate::capture::engine::uncaptured::{self, StatementOutput, is_indirect};
 use crate::capture::engine::write::{ResultMode, Write};
 use crate::capture::engine::written_tables::check_query;
 use crate::capture::schema::registry::resolve_table;
-use crate::connection::{Conn, DataStatement};
+use crate::connection::{Conn, DataStatement, attribution};
 use crate::context::is_capture_off;
 use crate::error::{Error, PlainCall};
 use crate::sql::Fragment;
@@ -125,6 +126,10 @@ impl<'a> CapturingConnection<'a> {
                 let Some(captured) = resolve_table(self.conn, table).await? else {
                     // A write to an uncaptured table can still cascade to captured rows.
                     let cascades = uncaptured::look_up_cascades(self.conn, table, &write).await?;
+                    if attribution::as_library(is_indirect(self.conn, table, &write)).await? {
+                        let check = check_indirect(self.conn, statement, cascades.is_some());
+                        attribution::as_library(check).await?;
+                    }
                     let Some(cascades) = cascades else {
                         return Ok(Handled::Passthrough);
                     };

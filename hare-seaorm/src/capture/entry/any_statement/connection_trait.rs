@@ -11,15 +11,13 @@ use sea_orm::{
 };
 
 use super::capturing_connection::{CapturingConnection, ReturnKind};
-use super::raw::check_raw;
+use super::raw::{check_raw, check_script, checks_raw_sql};
 use crate::capture::engine::run::Handled;
 use crate::capture::engine::uncaptured::StatementOutput;
+use crate::capture::sql::{Script, session_prefix_len};
 use crate::capture::triggers::session::RawContext;
-use crate::connection::{
-    CallbackConn, Connection, Kind, RollbackReason, Transaction, downcast_statement,
-};
+use crate::connection::{CallbackConn, Conn, Connection, Kind, Transaction, downcast_statement};
 use crate::forward::forward_async;
-use crate::sql::Tokenizer;
 
 type DbFuture<'a, T> = BoxFuture<'a, Result<T, DbErr>>;
 
@@ -49,30 +47,47 @@ raw_function!(query_all_raw -> Vec<QueryResult>);
 fn execute_unprepared<'a>(db: CapturingConnection<'a>, sql: &'a str) -> DbFuture<'a, ExecResult> {
     Box::pin(async move {
         let conn = db.conn();
-        // On PostgreSQL, the check's queries would take the snapshot before `SET TRANSACTION` or
-        // `LOCK`, and fail before `ROLLBACK TO`. Such a script is checked after it has run.
-        let start = Tokenizer::new(sql, conn.backend()).next();
-        let checks_later = conn.backend() == DbBackend::Postgres
-            && start.is_some_and(|token| token.is_any_keyword(&["set", "lock", "rollback"]));
-        let session = match conn.kind() {
-            Kind::CapturingTransaction(session) if checks_later => Some(session),
-            _ => check_raw(conn, sql).await.map(|()| None)?,
-        };
-        let result = match RawContext::of(conn, sql) {
-            Some(context) => {
-                let result = context.around(conn, sql.to_owned(), |conn, sql| {
-                    Box::pin(async move { conn.execute_unprepared(&sql).await })
-                });
-                result.await?
-            }
-            None => conn.execute_unprepared(sql).await?,
-        };
-        if let Some(session) = session {
-            let checked = check_raw(conn, sql).await;
-            checked.inspect_err(|_| session.set_rollback_only(RollbackReason::IncompleteWrite))?;
+        let prefix_len = unchecked_prefix_len(conn, sql);
+        if prefix_len.is_none() {
+            check_raw(conn, sql).await?;
         }
-        Ok(result)
+        let Some(context) = RawContext::of(conn, sql) else {
+            return run_script(conn, sql, prefix_len).await;
+        };
+        let result = context.around(
+            conn,
+            (sql.to_owned(), prefix_len),
+            |conn, (sql, prefix_len)| {
+                Box::pin(async move { run_script(conn, &sql, prefix_len).await })
+            },
+        );
+        result.await
     })
+}
+
+/// Returns the length of the [statements](session_prefix_len) that have to run before the rest of
+/// `sql` can be checked, if there are any.
+fn unchecked_prefix_len(conn: Conn<'_>, sql: &str) -> Option<usize> {
+    let is_in_transaction = matches!(conn.kind(), Kind::CapturingTransaction(_));
+    if conn.backend() != DbBackend::Postgres || !is_in_transaction || !checks_raw_sql(conn) {
+        return None;
+    }
+    let len = session_prefix_len(sql);
+    (len > 0 && !Script::of(sql, conn.backend()).is_inert()).then_some(len)
+}
+
+/// Runs `sql`. If it has a prefix, the rest is checked in between.
+async fn run_script(
+    conn: Conn<'_>,
+    sql: &str,
+    prefix_len: Option<usize>,
+) -> Result<ExecResult, DbErr> {
+    let (prefix, rest) = sql.split_at(prefix_len.unwrap_or(0));
+    if !prefix.is_empty() {
+        conn.execute_unprepared(prefix).await?;
+        check_script(conn, rest).await?;
+    }
+    conn.execute_unprepared(rest).await
 }
 
 fn execute<'a, S: StatementBuilder>(

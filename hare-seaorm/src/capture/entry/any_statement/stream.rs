@@ -87,7 +87,7 @@ where
         // A stream cannot set a mark, so capture triggers would ignore `without_capture`.
         if !is_capture_off() || may_have_triggers(conn) {
             for table in written_tables(sql, conn.backend()) {
-                if !changed_entities(conn, &table, sql).await?.is_empty() {
+                if !changed_entities(conn, &table).await?.is_empty() {
                     let name = table.name;
                     let what = format!("streaming the rows that a statement on `{name}` writes");
                     let reason = "events can only be written after the last row has been read; \

@@ -17,8 +17,20 @@ pub(crate) async fn columns_changed_by_upsert(
     table: &TableName,
     parts: &InsertParts,
 ) -> Result<Vec<String>, DbErr> {
+    let (matched, converted) = (&parts.matched_columns, &parts.converted_columns);
+    columns_changed_by_assignments(conn, table, &parts.changed_columns, matched, converted).await
+}
+
+/// Like [`columns_changed_by_upsert`], with the column lists of [`InsertParts`].
+pub(crate) async fn columns_changed_by_assignments(
+    conn: Conn<'_>,
+    table: &TableName,
+    changed: &[String],
+    matched: &[String],
+    converted: &[String],
+) -> Result<Vec<String>, DbErr> {
     let backend = conn.backend();
-    let mut matched = parts.matched_columns.clone();
+    let mut matched = matched.to_vec();
     if backend == DbBackend::MySql && !matched.is_empty() {
         // MySQL has no conflict target, so the conflict can be on any unique index.
         let mut indexes = table.mysql_indexes(conn).await?;
@@ -31,8 +43,8 @@ pub(crate) async fn columns_changed_by_upsert(
                 })
         });
     }
-    let mut changed = parts.changed_columns.clone();
-    if matched.is_empty() && parts.converted_columns.is_empty() {
+    let mut changed = changed.to_vec();
+    if matched.is_empty() && converted.is_empty() {
         return Ok(changed);
     }
     let query = exact_columns_query(backend, table);
@@ -43,7 +55,7 @@ pub(crate) async fn columns_changed_by_upsert(
         let exact: String = row.try_get_by_index(0)?;
         let is_integer = backend == DbBackend::MySql && row.try_get_by_index(1)?;
         let is_kept = |column: &String| {
-            matched.contains(column) || (is_integer && parts.converted_columns.contains(column))
+            matched.contains(column) || (is_integer && converted.contains(column))
         };
         changed.retain(|column| !(is_kept(column) && same_name(column, &exact, backend)));
     }
