@@ -85,6 +85,7 @@ pub fn program(backend: Backend, database: &str, seed: u64) -> Program {
         alias: String::new(),
         object: String::new(),
         has_separated: false,
+        has_versioned_comments: true,
     };
     let setup = g.change_mode();
     let (mut script, mut cleanup) = (String::new(), Vec::new());
@@ -106,11 +107,12 @@ pub fn program(backend: Backend, database: &str, seed: u64) -> Program {
             let kind;
             (kind, template) = template.split_once(' ').unwrap();
             cleanup.push(match kind {
-                // MariaDB cannot drop a trigger whose comments it has stored incorrectly.
                 "TRIGGER" | "RULE" => format!("DROP TABLE raw_hook; {CREATE_HOOK}"),
                 _ => format!("DROP {kind} IF EXISTS {}", g.object),
             });
         }
+        // MariaDB can store such a trigger incorrectly, and then cannot drop its database.
+        g.has_versioned_comments = backend != MariaDb || !template.contains("TRIGGER");
         script += &g.statement(template);
     }
     // A stray character tests the text that no template has. It could rename a new object.
@@ -147,6 +149,7 @@ struct Generator<'a> {
     object: String,
     /// Whether the script has a semicolon, so that a server cannot prepare it.
     has_separated: bool,
+    has_versioned_comments: bool,
 }
 
 impl Generator<'_> {
@@ -249,6 +252,7 @@ impl Generator<'_> {
     fn keyword(&mut self, word: &str) -> String {
         match (self.random.random_range(0..60), self.backend) {
             (10..25, _) => word.to_lowercase(),
+            _ if !self.has_versioned_comments => word.to_owned(),
             (6, MariaDb | MySql) => format!("/*!40000{word}*/"),
             (7, MariaDb) => format!("/*M!100000 {word} */"),
             (7, MySql) => format!("/*!80000 {word} */"),
@@ -331,7 +335,7 @@ impl Generator<'_> {
             (12, Sqlite) => " \u{feff}".to_owned(),
             (13, _) => format!("/* /* {in_block} */"),
             (12, _) => format!(" #{in_line}\r{in_line}\n"),
-            (14, MariaDb | MySql) => {
+            (14, MariaDb | MySql) if self.has_versioned_comments => {
                 let start = *self.pick(&["/*!99999", "/*M!999999"]);
                 format!("{start} {in_block} */")
             }
