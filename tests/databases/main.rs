@@ -38,6 +38,7 @@ mod same_rows;
 mod select_as;
 mod server_settings;
 mod side_connections;
+mod snapshots;
 mod tables;
 #[cfg(unix)]
 mod temporary_files;

@@ -1,6 +1,7 @@
-//! The number of round trips of each single-row write in a `Transaction`.
+//! The number of round trips of each single-row write in a transaction.
 
-use hare_seaorm::Connection;
+use hare_seaorm::{Connection, OutboxMessage, outbox};
+use hare_seaorm_tests::statements::Statements;
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends};
 use sea_orm::TransactionTrait;
@@ -62,4 +63,37 @@ async fn a_write_of_one_row_has_a_fixed_number_of_round_trips(t: TestDb) {
     };
     let actual = Vec::from_iter(counts.iter().map(|(_, count)| *count));
     assert_eq!(actual, expected, "{counts:?}");
+}
+
+/// MySQL deprecates `:=`, and some proxies reject it, user variables or several statements at once.
+#[on_backends(mariadb, mysql)]
+async fn a_plain_transaction_restores_its_last_id_with_one_ordinary_statement(t: TestDb) {
+    create(&t, "seat").await;
+    let (mut db, gate) = t.gated_pool(1).await;
+    let statements = Statements::watch(&mut db);
+    let mut counts = Vec::new();
+    // The first transaction prepares the statements.
+    for code in [3, 4] {
+        counts.clear();
+        let txn = db.begin().await.unwrap();
+        gate.take_round_trips();
+        let mut count = || counts.push(gate.take_round_trips());
+        let new = row!(seat, code: code).insert(&txn).await.unwrap();
+        count();
+        row!(seat, id: 99, n: code).update(&txn).await.unwrap();
+        count();
+        let message = OutboxMessage::new("booked", &1).unwrap();
+        outbox::enqueue(&txn, message).await.unwrap();
+        count();
+        new.delete(&txn).await.unwrap();
+        txn.commit().await.unwrap();
+    }
+    let statements = statements.take();
+    assert!(!statements.iter().any(|sql| sql.contains("@hare_")));
+    // Only `enqueue` has no read that could return the id.
+    let id_queries = statements
+        .iter()
+        .filter(|sql| sql.starts_with("SELECT CAST(LAST_INSERT_ID"));
+    assert_eq!(id_queries.count(), 2);
+    assert_eq!(counts, [6, 7, 3]);
 }

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use hare_seaorm::{Connection, MemoryDelivery, OutboxRelay};
+use hare_seaorm::{Connection, MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
 use hare_seaorm_tests::waiting::eventually;
-use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name};
+use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, unique_name};
 use sea_orm::sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
 use sea_orm::sqlx::{Connection as _, Executor, MySqlPool};
 use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
@@ -95,8 +95,10 @@ impl<'t> App<'t> {
     }
 
     async fn sessions(&self) -> i64 {
-        let sql = "SELECT COUNT(*) FROM performance_schema.processlist WHERE user";
-        number(&self.t.db, &format!("{sql} = '{}'", self.user)).await
+        let (table, user) = (self.t.backend.processlist(), &self.user);
+        self.t
+            .count(&format!("{table} WHERE user = '{user}'"))
+            .await
     }
 
     async fn stop(self) {
@@ -166,9 +168,10 @@ async fn a_plain_transaction_finds_its_pool_after_use_and_beside_an_outdated_one
 }
 
 #[on_backends(mysql)]
-async fn a_rejected_login_is_repeated_only_with_new_connect_options(t: TestDb) {
+async fn rejected_logins_do_not_lock_the_account(t: TestDb) {
     let limits = "FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1";
-    let app = App::start(&t, limits, pool_of(3)).await;
+    // The fourth connection is idle, and reveals the limit.
+    let app = App::start(&t, limits, pool_of(4)).await;
     app.alter_user("IDENTIFIED BY 'changed'").await;
     // The deletes outlast the backoff that follows a temporary refusal.
     let started_at = Instant::now();
@@ -179,6 +182,42 @@ async fn a_rejected_login_is_repeated_only_with_new_connect_options(t: TestDb) {
     app.alter_user("IDENTIFIED BY ''").await;
     app.set_connect_options(&app.user);
     assert!(app.deletes_aside(1).await, "the account is locked");
+    app.stop().await;
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_rejected_login_is_repeated_if_that_cannot_lock_the_account(t: TestDb) {
+    let app = App::start(&t, "", pool_of(2)).await;
+    let db = Connection::new(app.pool.clone().into());
+    let message = || OutboxMessage::new("own", &1).unwrap().idempotency_key("a");
+    outbox::enqueue(&db, message()).await.unwrap();
+    let duplicate = async || {
+        let txn = db.begin().await.unwrap();
+        let result = outbox::enqueue(&txn, message()).await;
+        app.assert_no_snapshot(&txn).await;
+        txn.rollback().await.unwrap();
+        result
+    };
+    app.alter_user("IDENTIFIED BY 'changed'").await;
+    assert!(!app.deletes_aside(1).await || t.backend == Backend::MariaDb);
+    let error = duplicate().await.unwrap_err().to_string();
+    assert!(error.contains("`set_connect_options`"), "{error}");
+    app.alter_user("IDENTIFIED BY ''").await;
+    eventually(async || duplicate().await.is_ok()).await;
+    assert!(app.deletes_aside(1).await);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_login_that_could_lock_the_account_is_repeated_after_a_successful_one(t: TestDb) {
+    let limits = "FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1";
+    let app = App::start(&t, limits, pool_of(1)).await;
+    app.alter_user("IDENTIFIED BY 'changed'").await;
+    assert!(!app.deletes_aside(1).await);
+    app.alter_user("IDENTIFIED BY ''").await;
+    // The pool replaces its connection, as after `max_lifetime`.
+    app.pool.acquire().await.unwrap().close().await.unwrap();
+    eventually(async || app.deletes_aside(1).await).await;
     app.stop().await;
 }
 

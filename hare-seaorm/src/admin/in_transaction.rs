@@ -5,7 +5,7 @@ use futures_util::{FutureExt, TryFutureExt};
 use sea_orm::ConnectionTrait;
 
 use super::OutboxAdmin;
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::{ConfigError, Error};
 use crate::event::disabling::MissedEvents;
 use crate::event::subscription::{about_subscription, definition_problems, name_problem};
@@ -32,7 +32,7 @@ impl OutboxAdmin {
     /// # }
     /// ```
     ///
-    /// The calls use no other connection. On a pool, each commits at once.
+    /// The calls use no other connection of the pool. On a pool, each commits at once.
     pub fn in_transaction<'a>(&'a self, txn: &'a impl ConnectionTrait) -> InTransaction<'a> {
         InTransaction {
             admin: self,
@@ -57,9 +57,10 @@ impl OutboxAdmin {
 /// delays other changes of the same subscription, and its start. A change during that
 /// subscription's backfill can deadlock with it.
 ///
-/// On MariaDB and MySQL, a call starts the snapshot of a REPEATABLE READ transaction. At that
-/// level, two rare cases also delay the creation of subscriptions with neighbouring names: a change
-/// or removal of a name that the snapshot lacks, and the creation of one that was just in use.
+/// On MariaDB and MySQL, a call does not start the snapshot of a REPEATABLE READ transaction. It
+/// reads on a side connection, as [`cancel`](crate::outbox::cancel) does. At that level, two rare
+/// cases also delay the creation of subscriptions with neighbouring names: a change or removal of a
+/// name that does not exist, and the creation of one that was just in use.
 ///
 /// In a PostgreSQL transaction above READ COMMITTED, a call sees only the subscriptions of the
 /// snapshot. It returns [`Error::Retryable`] if a relay has updated its subscription since.
@@ -154,7 +155,8 @@ impl InTransaction<'_> {
                 Box::pin(async move {
                     let registry = Registry::open(conn, &names, Author::Application).await?;
                     if let (Change::Create(_, abandoned), false) = (&change, registry.has_any) {
-                        let survey = Survey::Caller(conn, &names);
+                        let survey =
+                            Survey::Caller(conn.outside_snapshot(Visibility::Committed), &names);
                         survey.require_no_direct_relay(abandoned).await?;
                     }
                     let value = registry.apply(change).await?;

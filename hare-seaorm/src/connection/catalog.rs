@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
 use super::kind::Kind;
+use super::outside_snapshot::Visibility;
 use super::session::Fact;
 use crate::error::Error;
 
@@ -50,21 +51,30 @@ impl Conn<'_> {
     }
 
     /// Runs a catalog query on a side connection. Returns `None` if this connection has to run it.
+    pub(crate) async fn query_aside(
+        self,
+        query: &Statement,
+    ) -> Result<Option<Vec<QueryResult>>, DbErr> {
+        self.query_aside_with(query, None).await
+    }
+
+    /// Like [`query_aside`](Self::query_aside). With a `visibility`, the query reads tables.
     #[cfg_attr(
         not(feature = "sqlx-mysql"),
         expect(unused_variables, reason = "only MySQL has side connections")
     )]
-    pub(crate) async fn query_aside(
+    pub(super) async fn query_aside_with(
         self,
         query: &Statement,
+        visibility: Option<Visibility>,
     ) -> Result<Option<Vec<QueryResult>>, DbErr> {
         #[cfg(feature = "sqlx-mysql")]
         if let Kind::CapturingTransaction(session) = self.kind()
             && let Some(pool) = &session.pool().mysql
         {
-            return Box::pin(self.query_on_side(Some(pool), query)).await;
+            return Box::pin(self.query_on_side(Some(pool), query, visibility)).await;
         } else if self.is_plain_on_mysql() {
-            return Box::pin(self.query_on_side(None, query)).await;
+            return Box::pin(self.query_on_side(None, query, visibility)).await;
         }
         Ok(None)
     }

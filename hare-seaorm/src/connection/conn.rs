@@ -4,6 +4,7 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
+use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
 #[cfg(feature = "rbac")]
 use sea_orm::sea_query::{Asterisk, Query, TableRef};
@@ -15,6 +16,8 @@ use uuid::Uuid;
 
 use super::downcast::{self, DataStatement, downcast_statement};
 use super::kind::Kind;
+use super::last_id::KnownLastId;
+use super::outside_snapshot::Visibility;
 use super::reservation::Reserve;
 #[cfg(feature = "rbac")]
 use super::restricted::Restricted;
@@ -52,8 +55,10 @@ pub(crate) struct Conn<'a> {
     schema_cache: Option<&'a SchemaCache>,
     /// Whether the library began the transaction for a write, and ends it afterwards.
     is_write_transaction: bool,
-    /// Whether the savepoint of `atomic` will restore the last id after these statements.
-    pub(super) is_in_savepoint: bool,
+    /// See [`Self::tracking_last_id`].
+    pub(super) known_last_id: Option<&'a KnownLastId>,
+    /// See [`Self::outside_snapshot`].
+    pub(super) side_reads: Option<Visibility>,
     /// The id of a transaction that the library began for a write.
     write_transaction_id: Option<Uuid>,
     /// See [`Self::user`].
@@ -103,7 +108,8 @@ impl<'a> Conn<'a> {
             is_read_committed: false,
             schema_cache,
             is_write_transaction: false,
-            is_in_savepoint: false,
+            known_last_id: None,
+            side_reads: None,
             write_transaction_id: None,
             #[cfg(feature = "rbac")]
             user: None,
@@ -142,15 +148,10 @@ impl<'a> Conn<'a> {
     }
 
     /// Returns true in the application's plain transaction on MariaDB or MySQL.
-    pub(super) fn is_plain_on_mysql(&self) -> bool {
+    pub(crate) fn is_plain_on_mysql(&self) -> bool {
         matches!(self.kind, Kind::Transaction(_))
             && !self.is_write_transaction
             && self.backend() == DbBackend::MySql
-    }
-
-    pub(crate) fn in_savepoint(mut self, is_in_savepoint: bool) -> Self {
-        self.is_in_savepoint = is_in_savepoint;
-        self
     }
 
     /// Returns the generated id of the transaction in which the next statement runs. On a pool,
@@ -187,7 +188,9 @@ impl<'a> Conn<'a> {
     /// the enclosing write already holds the lock. The returned connection has no preferred entity
     /// and no RBAC user.
     pub(crate) fn inside_write(self) -> Self {
+        self.forget_last_id();
         Self {
+            known_last_id: None,
             may_be_deferred: false,
             depth: self.depth.saturating_add(1),
             preferred_entity: None,
@@ -446,9 +449,11 @@ enum Sql<'s> {
 }
 
 impl<'s> Sql<'s> {
-    /// Keeps a [`DataStatement`] typed, and renders any other statement to SQL.
+    /// Keeps a [`DataStatement`] typed, unless a side connection may run it. Renders any other
+    /// statement to SQL.
     fn new<S: StatementBuilder>(statement: &'s S, conn: &Conn<'_>) -> Self {
         downcast_statement(statement)
+            .filter(|_| conn.side_reads.is_none())
             .map_or_else(|| Self::Raw(conn.backend().build(statement)), Self::Typed)
     }
 }
@@ -514,6 +519,22 @@ impl<C: ConnectionTrait> DynConnection for C {
     }
 }
 
+impl Conn<'_> {
+    fn first_row<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Option<QueryResult>, DbErr>> {
+        match self.side_reads {
+            Some(_) => Box::pin(self.all_rows(sql).map_ok(|rows| rows.into_iter().next())),
+            None => self.inner.fetch_one(sql),
+        }
+    }
+
+    fn all_rows<'s>(&'s self, sql: Sql<'s>) -> BoxFuture<'s, Result<Vec<QueryResult>, DbErr>> {
+        match (self.side_reads, sql) {
+            (Some(_), Sql::Raw(query)) => self.query_outside_snapshot(query),
+            (_, sql) => self.inner.fetch_all(sql),
+        }
+    }
+}
+
 impl ConnectionTrait for Conn<'_> {
     fn get_database_backend(&self) -> DbBackend {
         self.backend()
@@ -526,29 +547,32 @@ impl ConnectionTrait for Conn<'_> {
     }
     forward_async! {
         fn execute_raw(&self, statement: Statement) -> Result<ExecResult, DbErr> {
+            self.forget_last_id_unless_kept_by(&statement.sql);
             self.inner.run(Sql::Raw(statement))
         }
         fn execute_unprepared<'s>(&self, sql: &'s str) -> Result<ExecResult, DbErr> {
+            self.forget_last_id_unless_kept_by(sql);
             self.inner.run_unprepared(sql)
         }
         fn query_one_raw(&self, statement: Statement) -> Result<Option<QueryResult>, DbErr> {
-            self.inner.fetch_one(Sql::Raw(statement))
+            self.first_row(Sql::Raw(statement))
         }
         fn query_all_raw(&self, statement: Statement) -> Result<Vec<QueryResult>, DbErr> {
-            self.inner.fetch_all(Sql::Raw(statement))
+            self.all_rows(Sql::Raw(statement))
         }
         fn execute<'s, S: StatementBuilder>(&self, statement: &'s S) -> Result<ExecResult, DbErr> {
+            self.forget_last_id();
             self.inner.run(Sql::new(statement, self))
         }
         fn query_one<'s, S: StatementBuilder>(&self, statement: &'s S)
             -> Result<Option<QueryResult>, DbErr>
         {
-            self.inner.fetch_one(Sql::new(statement, self))
+            self.first_row(Sql::new(statement, self))
         }
         fn query_all<'s, S: StatementBuilder>(&self, statement: &'s S)
             -> Result<Vec<QueryResult>, DbErr>
         {
-            self.inner.fetch_all(Sql::new(statement, self))
+            self.all_rows(Sql::new(statement, self))
         }
     }
 }

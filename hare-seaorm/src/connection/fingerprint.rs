@@ -1,4 +1,4 @@
-//! Identifies the catalog that a session on MySQL sees, and makes another session see it.
+//! Identifies the tables that a session on MySQL sees, and makes another session see them.
 
 #[cfg(feature = "sqlx-mysql")]
 use sea_orm::sqlx::{self, AssertSqlSafe, Connection, Executor, MySqlConnection, Row};
@@ -12,11 +12,22 @@ pub(crate) const SESSION_FINGERPRINT: &str = "/*!80000 CAST(CONV(LEFT(SHA2(CONCA
 
 pub(crate) const MARIADB_FINGERPRINT: i64 = 0;
 
+/// Returns an expression that equals [`SESSION_FINGERPRINT`] on MySQL, and is a similar hash on
+/// MariaDB, which has no `server_uuid`.
+#[cfg(feature = "sqlx-mysql")]
+pub(super) fn side_fingerprint() -> String {
+    format!(
+        "CAST({SESSION_FINGERPRINT} /*M! + CAST(CONV(LEFT(SHA2(CONCAT_WS('/', @@hostname, @@port, \
+         @@datadir, DATABASE(), CURRENT_USER(), CURRENT_ROLE()), 224), 15), 16, 10) AS SIGNED) */ \
+         AS SIGNED)"
+    )
+}
+
 /// The origin of a session's fingerprint.
 #[cfg(feature = "sqlx-mysql")]
 pub(super) struct SessionSettings {
     /// The statements that give another session of the account the same fingerprint.
-    pub(super) sql: String,
+    pub(super) statements: Vec<String>,
     /// The login, as `user@host`.
     pub(super) user: String,
     pub(super) database: Option<String>,
@@ -29,9 +40,14 @@ pub(super) async fn adopt_fingerprint(
     fingerprint: i64,
     settings: &SessionSettings,
 ) -> sqlx::Result<()> {
-    // Without autocommit, the connection would keep its own first snapshot.
-    for statements in ["SET autocommit = 1", settings.sql.as_str()] {
-        let sql = format!("{statements}; SELECT {SESSION_FINGERPRINT}");
+    // Without autocommit, the connection would keep its own first snapshot. A query that waits for
+    // DDL may be waiting for the transaction, and the server cannot detect that deadlock.
+    let setup = ["SET autocommit = 1, lock_wait_timeout = 1".to_owned()];
+    for statements in [setup.as_slice(), &settings.statements] {
+        for statement in statements {
+            side.execute(AssertSqlSafe(statement.as_str())).await?;
+        }
+        let sql = format!("SELECT {}", side_fingerprint());
         let rows = side.fetch_all(AssertSqlSafe(sql)).await?;
         if rows.last().map(|row| row.try_get(0)).transpose()? == Some(fingerprint) {
             return Ok(());

@@ -22,6 +22,7 @@ mod identifier;
 mod indexes;
 mod kind;
 mod last_id;
+mod outside_snapshot;
 #[cfg(feature = "_sqlx")]
 mod per_pool;
 mod pool;
@@ -36,6 +37,8 @@ mod server;
 mod session;
 #[cfg(feature = "sqlx-mysql")]
 mod side;
+#[cfg(feature = "sqlx-mysql")]
+mod side_login;
 #[cfg(feature = "sqlx-mysql")]
 mod side_query;
 mod termination;
@@ -65,7 +68,8 @@ pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use identifier::backticked;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
-pub(crate) use last_id::{FORGET_LAST_ID, restore_last_id};
+pub(crate) use last_id::{KnownLastId, SavedId};
+pub(crate) use outside_snapshot::Visibility;
 pub use pool::Connection;
 pub(crate) use pool_limit::{Concurrency, PoolLimit, PoolPermit};
 pub(crate) use recovery::{CloseOnCancel, close_idle_connections, spare_pool};

@@ -1,8 +1,9 @@
-//! Runs the catalog queries of a write in the application's transaction on a *side connection*.
+//! Runs the plain reads of a write in the application's transaction on a *side connection*.
 //!
-//! MySQL keeps its catalog [in InnoDB tables][catalog], so a catalog query starts the snapshot of
-//! its transaction. The application's later reads would miss what others commit while it waits for
-//! a lock, and the lock would protect nothing.
+//! Such a read would start the snapshot of the transaction. The application's later reads would
+//! miss what others commit while it waits for a lock, and the lock would protect nothing. That
+//! applies to [reads of the library's tables](super::outside_snapshot), and on MySQL to catalog
+//! queries, because it keeps its catalog [in InnoDB tables][catalog].
 //!
 //! Side connections have a second sqlx pool, because transactions that fill the application's pool
 //! would wait for each other. It inherits that pool's options, and closes with it.
@@ -10,8 +11,8 @@
 //! A plain transaction does not reveal its pool, so it tries the [registered](register) ones that
 //! have its user name. If there is none, it runs the query itself.
 //!
-//! Invariant: a side connection sees the same catalog as the transaction, because both have the
-//! same [fingerprint](super::fingerprint). Tested in `tests/databases/catalog_lookups.rs` and
+//! Invariant: a side connection sees the same tables as the transaction, because both have the same
+//! [fingerprint](super::fingerprint). Tested in `tests/databases/catalog_lookups.rs` and
 //! `side_connections.rs`.
 //!
 //! [catalog]: https://dev.mysql.com/doc/refman/8.4/en/data-dictionary-transactional-storage.html
@@ -21,15 +22,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sea_orm::sqlx::mysql::MySqlConnectOptions;
+use sea_orm::sqlx::mysql::{MySqlArguments, MySqlConnectOptions, MySqlDatabaseError};
 use sea_orm::sqlx::pool::PoolConnection;
-use sea_orm::sqlx::{self, AssertSqlSafe, MySql, MySqlConnection, MySqlPool};
-use sea_orm::{DatabaseConnection, DatabaseConnectionType, QueryResult, Statement, Value};
+use sea_orm::sqlx::{self, AssertSqlSafe, Executor, MySql, MySqlConnection, MySqlPool};
+use sea_orm::{DatabaseConnection, DatabaseConnectionType, QueryResult};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fingerprint::{SessionSettings, adopt_fingerprint};
+use super::outside_snapshot::Visibility;
 use super::per_pool::PerPool;
+use super::side_login::Rejection;
 use crate::logs::Chain;
 
 /// The maximum number of side connections of one pool.
@@ -63,26 +66,40 @@ struct Target {
     failed_queries: Mutex<HashMap<i64, Failure>>,
 }
 
+/// A query, and for one on tables the rows that it sees.
+pub(super) struct Query<'a> {
+    pub(super) sql: &'a str,
+    pub(super) arguments: MySqlArguments,
+    pub(super) visibility: Option<Visibility>,
+}
+
+/// The rows of a query, or an error of the query itself, which the transaction would get too.
+pub(super) type Answer = sqlx::Result<Vec<QueryResult>>;
+
+/// The reason why no side connection has answered.
 #[derive(Clone)]
-struct Failure {
-    error: Arc<sqlx::Error>,
+pub(super) struct Failure {
+    pub(super) error: Arc<sqlx::Error>,
+    /// Set for rejected credentials (SQLSTATE 28000).
+    pub(super) rejection: Option<Arc<Rejection>>,
     backoff_until: Instant,
 }
 
 impl Failure {
     fn new(error: sqlx::Error, started_at: Instant) -> Self {
         let backoff = MIN_BACKOFF.max(started_at.elapsed() * BACKOFF_FACTOR);
+        let state = error.as_database_error().and_then(|error| error.code());
+        let is_rejected = state.is_some_and(|state| state == "28000");
         Self {
+            rejection: is_rejected.then(Arc::default),
             error: Arc::new(error),
             backoff_until: Instant::now() + backoff,
         }
     }
 
-    /// Rejected credentials (SQLSTATE 28000) get no retry, because that could lock the account
-    /// (<https://dev.mysql.com/doc/refman/8.4/en/password-management.html#failed-login-tracking>).
     fn forbids_retry(&self) -> bool {
-        let state = (self.error.as_database_error()).and_then(|error| error.code());
-        state.as_deref() == Some("28000") || Instant::now() < self.backoff_until
+        let may_lock_account = (self.rejection.as_ref()).is_some_and(|it| !it.allows_retry());
+        may_lock_account || Instant::now() < self.backoff_until
     }
 }
 
@@ -156,8 +173,8 @@ impl SidePool {
         &self,
         fingerprint: i64,
         settings: &Arc<SessionSettings>,
-        query: &Statement,
-    ) -> Result<Vec<QueryResult>, Arc<sqlx::Error>> {
+        query: &Query<'_>,
+    ) -> Result<Answer, Failure> {
         let target = Arc::clone(&self.target.lock());
         let lookup = Lookup {
             sides: self,
@@ -166,7 +183,7 @@ impl SidePool {
             settings,
             query,
         };
-        lookup.run().await.map_err(|failure| failure.error)
+        lookup.run().await
     }
 
     fn new(of: &MySqlPool, target: Arc<Target>) -> Self {
@@ -193,17 +210,17 @@ impl SidePool {
     }
 }
 
-/// A catalog query of a transaction.
+/// A query of a transaction.
 struct Lookup<'a> {
     sides: &'a SidePool,
     target: &'a Target,
     fingerprint: i64,
     settings: &'a Arc<SessionSettings>,
-    query: &'a Statement,
+    query: &'a Query<'a>,
 }
 
 impl Lookup<'_> {
-    async fn run(&self) -> Result<Vec<QueryResult>, Failure> {
+    async fn run(&self) -> Result<Answer, Failure> {
         let failed = &self.target.failed_queries;
         if let Some(failure) = failed.lock().get(&self.fingerprint)
             && failure.forbids_retry()
@@ -216,7 +233,7 @@ impl Lookup<'_> {
             let started_at = Instant::now();
             let result = timeout(TIMEOUT, self.run_on(side, was_idle)).await;
             let error = match result.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
-                Ok(rows) => return Ok(rows),
+                Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
             if is_retry || !was_idle {
@@ -227,7 +244,7 @@ impl Lookup<'_> {
             tracing::debug!(
                 name: "hare.side_connection_lost",
                 error = %Chain(&error),
-                "a side connection for catalog queries has failed, and is replaced"
+                "a side connection has failed, and is replaced"
             );
             // A failover or a firewall affects the other idle connections too.
             while let Some(other) = self.sides.pool.try_acquire() {
@@ -270,40 +287,54 @@ impl Lookup<'_> {
         Ok((side.map_err(record)?, false))
     }
 
-    /// Runs the query on `side`, which returns to the pool only if that succeeds.
+    /// Runs the query on `side`, which returns to the pool only if it answers.
     async fn run_on(
         &self,
         mut side: PoolConnection<MySql>,
         was_idle: bool,
-    ) -> sqlx::Result<Vec<QueryResult>> {
+    ) -> sqlx::Result<Answer> {
         // sqlx keeps no data per connection, but most pools only ever see one fingerprint.
         let is_ready = was_idle && self.sides.settings.lock().keys().eq([&self.fingerprint]);
         side.close_on_drop();
         if !is_ready {
             adopt_fingerprint(&mut side, self.fingerprint, self.settings).await?;
         }
-        let rows = fetch_all(&mut side, self.query).await?;
+        let answer = self.query.run(&mut side).await?;
         (self.sides.settings.lock()).insert(self.fingerprint, Arc::clone(self.settings));
         // sqlx pings the connection first. The transaction does not wait for that.
         let returned = timeout(TIMEOUT, side.return_to_pool());
         let returning = Arc::clone(&self.target.failed_login).try_read_owned();
         tokio::spawn(async move { drop((returned.await, returning)) });
-        Ok(rows)
+        Ok(answer)
     }
 }
 
-async fn fetch_all(
-    side: &mut MySqlConnection,
-    statement: &Statement,
-) -> sqlx::Result<Vec<QueryResult>> {
-    let mut query = sqlx::query(AssertSqlSafe(statement.sql.as_str()));
-    for value in statement.values.iter().flat_map(|values| &values.0) {
-        let Value::String(text) = value else {
-            let reason = "a catalog query binds only text";
-            return Err(sqlx::Error::Encode(reason.into()));
+impl Query<'_> {
+    async fn run(&self, side: &mut MySqlConnection) -> sqlx::Result<Answer> {
+        let is_uncommitted = self.visibility == Some(Visibility::Uncommitted);
+        if is_uncommitted {
+            (side.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED")).await?;
+        }
+        let query = sqlx::query_with(AssertSqlSafe(self.sql), self.arguments.clone());
+        let answer = match query.fetch_all(&mut *side).await {
+            Ok(rows) => Ok(rows.into_iter().map(QueryResult::from).collect()),
+            Err(error) if self.visibility.is_some() && is_about_query(&error) => Err(error),
+            Err(error) => return Err(error),
         };
-        query = query.bind(text.as_deref());
+        if is_uncommitted {
+            (side.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")).await?;
+        }
+        Ok(answer)
     }
-    let rows = query.fetch_all(side).await?;
-    Ok(rows.into_iter().map(QueryResult::from).collect())
+}
+
+/// Returns true for a missing table, column, privilege or setting, and for a table that DDL has
+/// locked.
+fn is_about_query(error: &sqlx::Error) -> bool {
+    let error = error.as_database_error();
+    let error = error.and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
+    error.is_some_and(|error| {
+        // `ER_UNKNOWN_SYSTEM_VARIABLE` and `ER_LOCK_WAIT_TIMEOUT`
+        matches!(error.number(), 1193 | 1205) || error.code().is_some_and(|it| it.starts_with("42"))
+    })
 }

@@ -295,6 +295,8 @@ impl Inbox {
     /// time. If you add a topic later, use a new consumer name for it. Under the old name, the
     /// topic's earlier events would be reported as missed.
     ///
+    /// In a transaction, this read starts the snapshot, as any `SELECT` does.
+    ///
     /// # Errors
     ///
     /// - [`Error::Validation`] if the id is not a version 7 UUID.

@@ -70,7 +70,7 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 ///
 /// Returns [`Error::Config`], without writing anything, if:
 ///
-/// - the outbox table does not exist;
+/// - the outbox table does not exist, or the role lacks a privilege on it;
 /// - the message has an idempotency key, but the table has no unique key to enforce it;
 /// - the table's collation treats the idempotency key as equal to a different one;
 /// - the wakeup is misconfigured or does not support this database.
@@ -85,6 +85,9 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// - the idempotency key belongs to an event that was committed after this transaction's snapshot
 ///   ([`Error::Integrity`] or [`Error::Retryable`]);
 /// - the lock wait for a key that another transaction is writing timed out.
+///
+/// In a transaction on MariaDB or MySQL, a duplicate or a replacement reads on a side connection,
+/// and can fail for the same reasons as [`cancel`](super::cancel).
 ///
 /// On PostgreSQL, a failed statement aborts the surrounding transaction, as usual. A duplicate
 /// idempotency key does not.
@@ -130,7 +133,7 @@ async fn write_one<E: OutboxEntity>(
 ) -> Result<Vec<Enqueued<E::Model>>, Error> {
     let Kind::Pool(pool) = conn.kind() else {
         // A concurrent write would save this event's id as the one to restore.
-        let _exclusive = if conn.must_restore_last_id() {
+        let _exclusive = if conn.is_plain_on_mysql() {
             let exclusive = ExclusiveConn::acquire(conn).await;
             Some(exclusive.map_err(|source| Error::database(DURING, source))?)
         } else {

@@ -46,10 +46,12 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 ///
 /// The call waits for another transaction that has used the same key, but never for a delivery.
 ///
-/// On MariaDB and MySQL, the call starts the snapshot of a REPEATABLE READ transaction. If a relay
-/// has claimed the event since that snapshot, it cannot record its batch until your transaction
-/// ends. An open cancellation also delays the event with the same sequence in another outbox and,
-/// at SERIALIZABLE, the dispatch of other events. READ COMMITTED avoids this.
+/// On MariaDB and MySQL, the call reads the event's state on a *side connection*, one of up to four
+/// beyond the pool's. It therefore does not start the snapshot of a REPEATABLE READ transaction,
+/// unless that is a plain transaction of a pool that the library has never seen. If a relay claims
+/// the event during the call, it cannot record its batch until your transaction ends. An open
+/// cancellation also delays the event with the same sequence in another outbox. READ COMMITTED
+/// avoids this.
 ///
 /// # Accuracy of the result
 ///
@@ -70,8 +72,10 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// - [`Error::Validation`] if the key is empty or longer than 255 characters.
 /// - [`Error::Config`] if row-level security hides the event's rows.
 /// - [`Error::Database`] if `hare_schedule` is missing, or the role lacks a privilege.
-/// - [`Error::Retryable`] after a deadlock with another writer. In a PostgreSQL transaction above
-///   READ COMMITTED, also if the key was used or its event was dispatched after the snapshot.
+/// - [`Error::Unsupported`] if no side connection opens under REPEATABLE READ.
+/// - [`Error::Retryable`] after a deadlock with another writer, or with a migration of the outbox.
+///   In a PostgreSQL transaction above READ COMMITTED, also if the key was used or its event was
+///   dispatched after the snapshot.
 ///
 /// A failed call changes nothing. On a pool, it is first retried after a conflict.
 ///

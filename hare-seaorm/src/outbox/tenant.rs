@@ -39,7 +39,7 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
     let mut ids = Vec::from_iter(names.keys().copied());
     let mut stored = find_by_ids::<E>(conn, &ids, false).await?;
     if conn.backend() == DbBackend::MySql {
-        // These were committed after the snapshot. The replacement locks them anyway.
+        // These may have been committed after the snapshot. The replacement locks them anyway.
         let found: HashSet<_> = stored.iter().map(OutboxEvent::id).collect();
         ids.retain(|id| !found.contains(id));
         stored.extend(find_by_ids::<E>(conn, &ids, true).await?);

@@ -12,8 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr};
 
 use crate::connection::{
-    Conn, ExclusiveConn, FORGET_LAST_ID, Fact, Kind, LINGERING_SAVEPOINTS, LockedFacts,
-    RollbackReason, restore_last_id,
+    Conn, ExclusiveConn, Fact, Kind, LINGERING_SAVEPOINTS, LockedFacts, RollbackReason,
 };
 use crate::error::{Error, ErrorClass, is_aborted};
 use crate::logs::Chain;
@@ -39,10 +38,6 @@ fn name_at_depth(name: &'static str, conn: Conn<'_>) -> Cow<'static, str> {
         0 => Cow::Borrowed(name),
         depth => Cow::Owned(format!("{name}_{depth}")),
     }
-}
-
-fn restores_last_id(conn: Conn<'_>, name: &str) -> bool {
-    conn.must_restore_last_id() && name.starts_with(WRITE_SAVEPOINT)
 }
 
 /// An open savepoint, on which `release`, `roll_back` or `suspend` must be called.
@@ -97,10 +92,7 @@ impl<'a> Savepoint<'a> {
     }
 
     async fn open_named(conn: Conn<'a>, name: Cow<'static, str>) -> Result<Self, DbErr> {
-        let mut sql = format!("SAVEPOINT {name}");
-        if restores_last_id(conn, &name) {
-            sql = format!("{sql}; {FORGET_LAST_ID}");
-        }
+        let sql = format!("SAVEPOINT {name}");
         conn.execute_unprepared(&sql).await?;
         Ok(Self::armed(conn, name))
     }
@@ -259,10 +251,7 @@ impl<'a> Savepoint<'a> {
 
     /// Runs `<command> SAVEPOINT <name>`.
     async fn execute(&self, command: &str) -> Result<(), DbErr> {
-        let mut sql = [command, " SAVEPOINT ", &self.name].concat();
-        if restores_last_id(self.conn, &self.name) {
-            sql = format!("{sql}; {}", restore_last_id());
-        }
+        let sql = [command, " SAVEPOINT ", &self.name].concat();
         self.conn.execute_unprepared(&sql).await.map(drop)
     }
 

@@ -7,7 +7,7 @@ use sea_orm::{ConnectionTrait, DbErr};
 
 use super::savepoint::Savepoint;
 use crate::connection::attribution::keeping_facts;
-use crate::connection::{Conn, ExclusiveConn, Kind, attribution, in_new_transaction};
+use crate::connection::{Conn, ExclusiveConn, Kind, KnownLastId, attribution, in_new_transaction};
 use crate::error::Error;
 use crate::wakeup::SignalBatch;
 
@@ -102,7 +102,8 @@ where
             };
         }
         let exclusive = ExclusiveConn::acquire(conn).await?;
-        let conn = exclusive.conn().in_savepoint(true);
+        let last_id = KnownLastId::default();
+        let conn = exclusive.conn().tracking_last_id(&last_id);
         let savepoint = keeping_facts(Savepoint::open(&exclusive)).await?;
         let result = async { Ok(work(conn).await?.finish(conn).await?) }.await;
         match result {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use hare_seaorm::outbox::{self, Enqueued, enqueue, enqueue_many};
 use hare_seaorm::{Error, MemoryDelivery, OutboxMessage, OutboxRelay};
 use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::subscriptions::admin;
 use hare_seaorm_tests::wakeup::RecordingWakeup;
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends, on_every_backend};
@@ -383,10 +384,11 @@ async fn a_key_committed_after_the_snapshot_is_still_found(t: TestDb) {
 // MySQL has no `innodb_snapshot_isolation`.
 #[on_backends(mariadb)]
 async fn a_key_hidden_by_snapshot_isolation_leaves_the_transaction_usable(t: TestDb) {
-    let txn =
-        t.db.begin_with_config(Some(IsolationLevel::RepeatableRead), None)
-            .await
-            .unwrap();
+    // The library does not know this user's pool, so no side connection can find the key.
+    let role = Role::new(&t).await;
+    role.grant_only(&["ALL ON hare_outbox"]).await;
+    let level = Some(IsolationLevel::RepeatableRead);
+    let txn = role.db.begin_with_config(level, None).await.unwrap();
     txn.execute_unprepared("SET SESSION innodb_snapshot_isolation = ON")
         .await
         .unwrap();
@@ -407,6 +409,7 @@ async fn a_key_hidden_by_snapshot_isolation_leaves_the_transaction_usable(t: Tes
         "{error:?}"
     );
     txn.commit().await.unwrap();
+    role.drop().await;
     let stored = outbox::Entity::find().all(&t.db).await.unwrap();
     assert_eq!(stored, [first, hidden]);
 }

@@ -157,9 +157,17 @@ pub fn expiry() -> Vec<Idiom> {
             "id % 10 = 0 AND (due > $now OR owner_id NOT IN (SELECT id FROM owner))",
         ),
     ];
-    Vec::from(idioms.map(|idiom| Idiom {
+    let mut idioms = Vec::from(idioms.map(|idiom| Idiom {
         workers: 1,
         calls: 4,
         ..idiom.on(Rows::Expiring)
-    }))
+    }));
+    // With an index on `due`, MySQL can give the workers different plans, which can deadlock with
+    // or without capture.
+    idioms.push(Idiom {
+        workers: 2,
+        calls: 4,
+        ..Idiom::new("concurrent purges", Action::Delete, "due < $now").on(Rows::Expiring)
+    });
+    idioms
 }

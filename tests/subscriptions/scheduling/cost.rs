@@ -5,7 +5,9 @@ use std::time::Duration;
 use hare_seaorm::outbox::Cancellation::{Cancelled, NotFound};
 use hare_seaorm::{OutboxMessage, outbox};
 use hare_seaorm_tests::cost::read_from_tables;
+use hare_seaorm_tests::gate::Gate;
 use hare_seaorm_tests::subscriptions::admin;
+use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, within};
 
 use super::{Mode, Setup, cancel, overdue, reminder, schedule};
@@ -14,8 +16,23 @@ use super::{Mode, Setup, cancel, overdue, reminder, schedule};
 fn expected_round_trips(backend: Backend) -> [usize; 3] {
     match backend {
         Backend::Postgres => [3, 6, 6],
-        _ => [7, 13, 11],
+        _ => [7, 14, 12],
     }
+}
+
+/// Returns the round trips of the call at `index` in [`expected_round_trips`], without the ping of
+/// a side connection. sqlx sends that in the background, so it may end after the call.
+async fn take_round_trips(t: &TestDb, gate: &Gate, index: usize) -> usize {
+    let mut count = gate.take_round_trips();
+    if t.backend.is_mysql_family() && index > 0 {
+        eventually(async || {
+            count += gate.take_round_trips();
+            count > expected_round_trips(t.backend)[index]
+        })
+        .await;
+        count -= 1;
+    }
+    count
 }
 
 fn reminders(count: usize) -> Vec<OutboxMessage> {
@@ -27,14 +44,14 @@ async fn a_call_in_a_transaction_takes_few_round_trips(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     admin(&t).pause("*").await.unwrap();
     let (db, gate) = t.gated_pool(1).await;
-    let count = async |message: Option<OutboxMessage>, expected| {
+    let count = async |index, message: Option<OutboxMessage>, expected| {
         let txn = hare_seaorm::begin(&db).await.unwrap();
         gate.take_round_trips();
         let result = match message {
             Some(message) => schedule(&txn, message).await.replaced,
             None => cancel(&txn, "a").await,
         };
-        let round_trips = gate.take_round_trips();
+        let round_trips = take_round_trips(&t, &gate, index).await;
         assert_eq!(result, expected);
         txn.commit().await.unwrap();
         setup.assert_sends(Duration::ZERO, &[]).await;
@@ -49,9 +66,9 @@ async fn a_call_in_a_transaction_takes_few_round_trips(t: TestDb) {
         // The first pass also prepares the statements.
         for _ in 0..2 {
             round_trips = [
-                count(Some(message.clone()), NotFound).await,
-                count(Some(message.clone()), Cancelled).await,
-                count(None, Cancelled).await,
+                count(0, Some(message.clone()), NotFound).await,
+                count(1, Some(message.clone()), Cancelled).await,
+                count(2, None, Cancelled).await,
             ];
         }
         assert_eq!(round_trips, expected_round_trips(t.backend));
@@ -63,12 +80,12 @@ async fn a_batch_takes_as_many_round_trips_as_one_message(t: TestDb) {
     let setup = Setup::new(&t, Mode::Subscriptions).await;
     let (db, gate) = t.gated_pool(1).await;
     let mut round_trips = 0;
-    for expected in [NotFound, Cancelled, Cancelled] {
+    for (index, expected) in [(0, NotFound), (1, Cancelled), (1, Cancelled)] {
         let txn = hare_seaorm::begin(&db).await.unwrap();
         gate.take_round_trips();
         // MariaDB and MySQL would split a longer batch.
         let written = outbox::enqueue_many(&txn, reminders(32)).await.unwrap();
-        round_trips = gate.take_round_trips();
+        round_trips = take_round_trips(&t, &gate, index).await;
         assert!(written.iter().all(|one| one.replaced == expected));
         txn.commit().await.unwrap();
         setup.assert_sends(Duration::ZERO, &[]).await;

@@ -103,8 +103,7 @@ where
             Kind::Transaction(_) | Kind::CapturingTransaction(_) => {
                 atomic(conn, move |conn| {
                     Box::pin(async move {
-                        // Each write restores the last id itself, because a hook may read it.
-                        let db = CallbackConn::new(conn.inside_write().in_savepoint(false));
+                        let db = CallbackConn::new(conn.inside_write());
                         // `atomic` attributes statements to the library, so the detector of
                         // uncaptured writes would ignore them. The entity's hooks are application
                         // code and must be checked, so attribute them to the application.

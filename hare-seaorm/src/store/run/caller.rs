@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::is_unknown_variable;
 
 /// The prefix of a statement on MariaDB. MySQL ignores the comment.
@@ -35,6 +35,16 @@ impl<'a> Caller<'a> {
     pub(in crate::store) async fn rows(&self, query: Statement) -> Result<Vec<QueryResult>, DbErr> {
         self.run(query, |query| self.conn.query_all_raw(query))
             .await
+    }
+
+    /// Runs a query that locks no rows, [without starting the snapshot](Conn::outside_snapshot).
+    pub(in crate::store) async fn unlocked_rows(
+        &self,
+        query: Statement,
+        visibility: Visibility,
+    ) -> Result<Vec<QueryResult>, DbErr> {
+        let conn = self.conn.outside_snapshot(visibility);
+        self.run(query, |query| conn.query_all_raw(query)).await
     }
 
     /// Runs a statement, and returns the number of rows that it has changed.

@@ -43,7 +43,13 @@ impl Store {
         }
         self.in_transaction(DURING, move |transaction| {
             Box::pin(async move {
-                discard(Conn::new(transaction), &names, failed, has_deliveries).await
+                discard(
+                    Conn::from_write_transaction(transaction),
+                    &names,
+                    failed,
+                    has_deliveries,
+                )
+                .await
             })
         })
         .await
@@ -89,7 +95,10 @@ impl Schedule<'_> {
         if state.deliveries == 0 {
             queues.push(Cow::Borrowed(self.names));
         } else {
-            for row in self.rows(failed_subscriptions(self.names, event)).await? {
+            for row in self
+                .unlocked_rows(failed_subscriptions(self.names, event))
+                .await?
+            {
                 let mut names = self.names.clone();
                 names.subscription = Some(SubscriptionRef {
                     id: row.try_get("", "subscription_id")?,

@@ -1,7 +1,6 @@
 //! Reads whether the events of schedule keys are pending, and whether a relay has claimed them.
 //!
-//! Invariant: an event that shows a claim in the snapshot is not locked, because that would delay
-//! its relay.
+//! Invariant: an event that shows a claim is not locked, because that would delay its relay.
 
 use std::collections::{HashMap, HashSet};
 
@@ -65,8 +64,8 @@ impl Event {
     }
 }
 
-/// The events of some keys. An absent event has been deleted, or on MySQL is a late event that may
-/// follow the snapshot.
+/// The events of some keys. An absent event has been deleted, or on MySQL is a late event that only
+/// a lock may find.
 #[derive(Default)]
 pub(super) struct Events(pub(super) HashMap<EventRef, Event>);
 
@@ -147,7 +146,11 @@ impl Schedule<'_> {
         if locks {
             query = with_locks(self.names, query, &ids, self.attempt);
         }
-        for row in self.rows(query).await.map_err(lock_error)? {
+        let rows = match locks {
+            true => self.rows(query).await,
+            false => self.unlocked_rows(query).await,
+        };
+        for row in rows.map_err(lock_error)? {
             let lacks_lock = locks
                 && match row.try_get::<Option<bool>>("", "is_locked")? {
                     None => true,
@@ -163,8 +166,8 @@ impl Schedule<'_> {
         Ok(())
     }
 
-    /// Adds the current events that follow the snapshot. On MySQL, a lock still finds them. A lock
-    /// on a deleted event would cover a gap, and could block writers.
+    /// Adds the current events that an [unlocked read](Self::unlocked_rows) misses on MySQL. A lock
+    /// still finds them. A lock on a deleted event would cover a gap, and could block writers.
     async fn add_unseen(
         &self,
         keys: &[(&str, &Key)],
@@ -176,9 +179,9 @@ impl Schedule<'_> {
             .filter_map(|(name, key)| Some((*name, key.current()?)));
         let absent = Vec::from_iter(current.filter(|(_, event)| !events.0.contains_key(event)));
         let names = Vec::from_iter(absent.iter().map(|(name, _)| *name));
-        let snapshot = self.read(&names).await?;
+        let visible = self.read(&names).await?;
         for (name, event) in absent {
-            if snapshot.get(name).and_then(|key| key.latest) != Some(event) {
+            if visible.get(name).and_then(|key| key.latest) != Some(event) {
                 let unseen = Event {
                     is_cancellable: unwanted.contains(&event),
                     is_pending: true,

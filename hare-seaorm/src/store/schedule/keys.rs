@@ -89,11 +89,14 @@ impl Schedule<'_> {
         Ok((keys, rows))
     }
 
-    /// Returns those of the keys `names` that the transaction's snapshot has.
+    /// Returns those of the keys `names` that an [unlocked read](Self::unlocked_rows) finds.
     pub(super) async fn read(&self, names: &[&str]) -> Result<BTreeMap<String, Key>, DbErr> {
         let mut keys = BTreeMap::new();
         for names in names.chunks(MAX_CHUNK_ROWS) {
-            for row in self.rows(read(self.names, names, Read::Snapshot)).await? {
+            for row in self
+                .unlocked_rows(read(self.names, names, Read::Snapshot))
+                .await?
+            {
                 keys.insert(row.try_get("", "hare_name")?, decode(&row)?);
             }
         }

@@ -4,7 +4,7 @@
 //!
 //! Invariant: a cancellation waits only for the rows of an event that is not due. Relays lock those
 //! only to dispatch or copy them, and wait for no other such row meanwhile. On MySQL, it also
-//! waits for an event that follows its snapshot, whose state it cannot read without a lock.
+//! waits for an event that only a lock can find, such as one that follows its snapshot.
 
 use std::collections::HashMap;
 
@@ -38,7 +38,7 @@ impl Schedule<'_> {
     /// On MySQL, locks the cancellable events of at most [`MAX_CHUNK_ROWS`] keys, and updates
     /// `events` with their latest state. InnoDB keeps the locks even if it is too late.
     ///
-    /// It also locks the late events that the snapshot lacks, to find out whether they exist. The
+    /// It also locks the late events that `events` lacks, to find out whether they exist. The
     /// caller must have a later event for each, which ends the gap of a deleted one.
     pub(super) async fn lock_events(
         &self,

@@ -41,7 +41,8 @@ impl Store {
             let (names, key) = (self.names.clone(), key.to_owned());
             self.in_transaction("cancelling a scheduled event", move |transaction| {
                 Box::pin(async move {
-                    let mut schedule = Schedule::new(Conn::new(transaction), &names, attempt);
+                    let mut schedule =
+                        Schedule::new(Conn::from_write_transaction(transaction), &names, attempt);
                     schedule.cancel_event(&key, id).await
                 })
             })

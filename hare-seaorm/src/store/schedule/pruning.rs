@@ -58,7 +58,9 @@ impl Store {
         // A replica could lack a late event, which would then look deleted.
         let primary = self.pinned();
         let read = primary.in_transaction(DURING, move |db| {
-            Box::pin(async move { keys_without_late_events(Conn::new(db), &names, &keys).await })
+            Box::pin(async move {
+                keys_without_late_events(Conn::from_write_transaction(db), &names, &keys).await
+            })
         });
         read.await
     }

@@ -3,7 +3,7 @@
 
 use sea_orm::{DbErr, QueryResult};
 
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::{ConfigError, Error, is_serialization_failure};
 use crate::store::run::caller::Caller;
 use crate::store::sql::Fragment;
@@ -86,6 +86,14 @@ impl<'a> Schedule<'a> {
     pub(super) async fn rows(&self, query: Fragment) -> Result<Vec<QueryResult>, DbErr> {
         let query = query.into_statement(self.names.backend);
         self.caller.rows(query).await
+    }
+
+    /// Runs a query that locks no rows. On MySQL, it may miss the transaction's own changes, or the
+    /// commits that follow its snapshot.
+    pub(super) async fn unlocked_rows(&self, query: Fragment) -> Result<Vec<QueryResult>, DbErr> {
+        let query = query.into_statement(self.names.backend);
+        // A dispatch in progress would make its event look delivered.
+        (self.caller.unlocked_rows(query, Visibility::Committed)).await
     }
 
     /// Runs a statement, and returns the number of rows that it has changed.

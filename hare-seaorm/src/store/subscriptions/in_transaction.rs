@@ -19,7 +19,7 @@ use super::registry::{
 use super::retained::write_lock_statement;
 use super::scheduled::{PendingCopy, gained_topics};
 use super::start::{backfill_statement, cancel_statement};
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::{ConfigError, Error};
 use crate::event::disabling::{MissedEvents, RecentAttempts};
 use crate::event::subscription::{
@@ -64,7 +64,8 @@ impl Store {
         let (names, author) = (self.names.clone(), Author::Operator { sees_all_rows });
         self.in_transaction(DURING, move |db| {
             Box::pin(async move {
-                let registry = Registry::open(Conn::new(db), &names, author).await?;
+                let registry =
+                    Registry::open(Conn::from_write_transaction(db), &names, author).await?;
                 registry.apply(change).await
             })
         })
@@ -93,7 +94,8 @@ impl<'a> Registry<'a> {
         if names.backend == DbBackend::Sqlite {
             caller.execute(write_lock_statement(names, 0)).await?;
         }
-        let row = caller.rows(state_statement(names)).await?.pop();
+        let state = caller.unlocked_rows(state_statement(names), Visibility::Committed);
+        let row = state.await?.pop();
         let row = row.ok_or_else(|| conflict(DURING))?;
         let needs = [Command::Select, Command::Update].map(|it| (Table::Subscription, it));
         require_rows(conn, names, &needs).await?;
@@ -127,7 +129,8 @@ impl<'a> Registry<'a> {
                 self.change(stored.id, remove_statement(self.names, stored.id))
                     .await?;
                 let records = former_names_statement(self.names, stored.id, &name);
-                for record in self.caller.rows(records).await? {
+                let records = self.caller.unlocked_rows(records, Visibility::Committed);
+                for record in records.await? {
                     let remove = remove_statement(self.names, record.try_get("", "id")?);
                     self.caller.execute(remove).await?;
                 }
@@ -259,7 +262,7 @@ impl<'a> Registry<'a> {
         Ok(set)
     }
 
-    /// Locks the subscription `name`. On MariaDB and MySQL, one that is newer than the snapshot is
+    /// Locks the subscription `name`. On MariaDB and MySQL, one that [`find`](Self::find) misses is
     /// found only if it `is_expected`, because that search can lock a gap.
     async fn lock(
         &self,
@@ -292,7 +295,8 @@ impl<'a> Registry<'a> {
     /// Returns the id and the revision of a subscription or record. `suffix` ends its `outbox`.
     async fn find(&self, suffix: &str, name: &str) -> Result<Option<(i64, i64)>, DbErr> {
         let query = find_statement(self.names, suffix, name);
-        let row = self.caller.rows(query).await?.pop();
+        let rows = self.caller.unlocked_rows(query, Visibility::Uncommitted);
+        let row = rows.await?.pop();
         row.map(|row| row.try_get_many_by_index()).transpose()
     }
 }

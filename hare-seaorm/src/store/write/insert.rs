@@ -19,7 +19,7 @@ use sea_orm::{
 use uuid::Uuid;
 
 use super::transaction_id::{self, TransactionId};
-use crate::connection::Conn;
+use crate::connection::{Conn, SavedId};
 use crate::error::{Error, is_duplicate, is_unknown_index, is_unmatched_sqlite_conflict_target};
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::sql::clock::{after_statement_start, time_value};
@@ -134,16 +134,16 @@ pub(crate) async fn insert(
     events: &[NewEvent],
 ) -> Result<(), DbErr> {
     let max_bytes = max_statement_bytes(conn, events).await?;
+    let saved = conn.save_last_id().await?;
     for chunk in chunks(events, max_bytes, conn.backend()) {
         let id = TransactionId::next_on(conn);
-        let saving = conn.saving_last_id();
-        let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id, saving)?;
+        let insert = insert_statement(outbox.clone(), conn.backend(), chunk, id)?;
         let result = conn.execute(&insert).await?;
         if conn.backend() != DbBackend::Postgres && result.rows_affected() > 0 {
-            conn.after_event_insert(&result).await?;
+            conn.record_library_id(result.last_insert_id());
         }
     }
-    Ok(())
+    conn.set_last_id(saved.id()).await
 }
 
 /// The result of [`insert_new`].
@@ -179,14 +179,15 @@ pub(crate) async fn insert_new<O: OutboxEntity>(
     // The halves of batches that MySQL rejected for a duplicate key. This is a stack with the
     // earliest events on top, so the events are still inserted in order.
     let mut retries = Vec::new();
+    let mut saved = conn.save_last_id().await?;
     while let Some(batch) = retries.pop().or_else(|| batches.next()) {
         let id = TransactionId::next_on(conn);
-        let (table, saving) = (O::default().table_ref(), conn.saving_last_id());
-        let mut insert = insert_statement(table, conn.backend(), batch, id, saving)?;
+        let table = O::default().table_ref();
+        let mut insert = insert_statement(table, conn.backend(), batch, id)?;
         if is_keyed && !is_mysql {
             insert = skipping_conflicts::<O>(insert);
         }
-        match execute_returning::<O>(conn, insert, batch).await {
+        match execute_returning::<O>(conn, insert, batch, &mut saved).await {
             Ok(rows) => {
                 for row in &rows {
                     let event = O::Model::from_query_result(row, "")?;
@@ -333,11 +334,17 @@ async fn execute_returning<O: OutboxEntity>(
     conn: Conn<'_>,
     mut insert: InsertStatement,
     events: &[NewEvent],
+    saved: &mut SavedId,
 ) -> Result<Vec<QueryResult>, DbErr> {
     if conn.backend() == DbBackend::MySql {
         let result = conn.execute(&insert).await?;
-        conn.after_event_insert(&result).await?;
-        return read_inserted::<O>(conn, events, result.last_insert_id()).await;
+        conn.record_library_id(result.last_insert_id());
+        if let SavedId::MockRows(rows) = saved {
+            let rows = std::mem::take(rows);
+            *saved = SavedId::Unneeded;
+            return Ok(rows);
+        }
+        return read_inserted::<O>(conn, events, result.last_insert_id(), saved).await;
     }
     return_all_columns::<O>(&mut insert, conn.backend());
     let rows = match conn.query_all(&insert).await {
@@ -385,7 +392,7 @@ pub(in crate::store) fn conditional_insert<O: OutboxEntity>(
 }
 
 /// Reads back the rows that the transaction has just inserted on MySQL. `first_sequence` is the
-/// sequence of the first one.
+/// sequence of the first one. The read also restores the `saved` last id.
 ///
 /// The read takes a shared lock, because a locking read does not start the transaction's snapshot.
 /// A plain read would start it. With MariaDB's `innodb_snapshot_isolation`, the transaction would
@@ -401,9 +408,11 @@ async fn read_inserted<O: OutboxEntity>(
     conn: Conn<'_>,
     events: &[NewEvent],
     first_sequence: u64,
+    saved: &SavedId,
 ) -> Result<Vec<QueryResult>, DbErr> {
     let ids = events.iter().map(|event| event.id);
-    let by_id = O::find().filter(Expr::col("id").is_in(ids)).into_query();
+    let mut by_id = O::find().filter(Expr::col("id").is_in(ids)).into_query();
+    saved.restore_in(&mut by_id);
     let sequences = (0_u64..).zip(events).map(|(index, _)| {
         Expr::val(first_sequence)
             .add(Expr::val(index).mul(Expr::cust("@@auto_increment_increment")))
@@ -425,7 +434,6 @@ fn insert_statement(
     backend: DbBackend,
     events: &[NewEvent],
     id: TransactionId,
-    mut saving_last_id: Option<String>,
 ) -> Result<InsertStatement, DbErr> {
     let (columns, rows) = columns_and_rows(backend, events, id);
     if id == TransactionId::FromServer {
@@ -434,11 +442,7 @@ fn insert_statement(
     }
     let mut insert = Query::insert();
     insert.into_table(outbox).columns(columns);
-    for mut row in rows {
-        // Any value can save the id. This is the first event's topic.
-        if let Some(sql) = saving_last_id.take() {
-            row[1] = Expr::cust_with_expr(sql, row[1].clone());
-        }
+    for row in rows {
         insert.values_panic(row);
     }
     Ok(insert)
@@ -557,7 +561,7 @@ mod tests {
         };
         let insert = |events: &[NewEvent]| {
             let table = outbox::Entity.table_ref();
-            insert_statement(table, backend, events, TransactionId::Omitted, None).unwrap()
+            insert_statement(table, backend, events, TransactionId::Omitted).unwrap()
         };
         let full = insert(&[full]);
         let mut statements = vec![insert(&[minimal.clone(), minimal]), full.clone()];

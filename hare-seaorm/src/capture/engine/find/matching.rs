@@ -57,6 +57,7 @@ impl LockedRows {
             self.digests.insert(row.try_get("", DIGEST_ALIAS)?);
         }
         self.report.read(reader.conn, row)?;
+        reader.conn.record_last_id(row);
         reader.read(row)
     }
 
@@ -143,6 +144,7 @@ impl Target<'_> {
         let query = |reader: Reader<'_>, limit| {
             let mut select = self.select(reader.whole_rows);
             Report::request(&mut select, self.clauses, is_bulk, conn.backend());
+            conn.request_last_id(&mut select);
             self.locking_query(select, condition.clone(), limit)
         };
         if conn.can_stream() && is_bulk {
@@ -228,8 +230,14 @@ impl Target<'_> {
         reader: Reader<'_>,
         condition: Condition,
     ) -> Result<Vec<RowOrKey>, DbErr> {
-        let query = self.locking_query(self.select(reader.whole_rows), condition, None);
-        reader.read_all(&reader.conn.query_all_raw(query).await?)
+        let mut select = self.select(reader.whole_rows);
+        reader.conn.request_last_id(&mut select);
+        let query = self.locking_query(select, condition, None);
+        let rows = reader.conn.query_all_raw(query).await?;
+        if let Some(row) = rows.first() {
+            reader.conn.record_last_id(row);
+        }
+        reader.read_all(&rows)
     }
 
     /// Returns a SELECT of the rows or their keys, and of the digest, under the statement's alias.

@@ -142,7 +142,13 @@ impl Reader<'_> {
             select.cond_where(condition(keys)).lock_shared().take()
         };
         if keys.len() == 1 {
-            return self.select(&select_keys(keys)).await;
+            let mut select = select_keys(keys);
+            conn.request_last_id(&mut select);
+            let rows = conn.query_all(&select).await?;
+            if let Some(row) = rows.first() {
+                conn.record_last_id(row);
+            }
+            return self.read_all(&rows);
         }
 
         // Use one SELECT with `FORCE INDEX`, but only if the index lacks a selected column. If the

@@ -96,9 +96,7 @@ pub(super) async fn insert_and_read(
         };
         inserted.add(conn, rows, result, source);
     }
-    if let Some(id) = inserted.id_of_split() {
-        conn.save_last_id(Some(id)).await?;
-    }
+    conn.set_last_id(inserted.id_of_split()).await?;
     // This comes last, so that a key that no retry would find gets the more specific error.
     if let Some(selected) = selected {
         selected.verify(entity, &inserted.rows)?;

@@ -71,6 +71,7 @@ pub(crate) async fn run(
         if upsert.sets_id || groups.iter().any(is_generated) {
             reject_split_of_id_reader(entity, write)?;
         }
+        let mut earlier_id = None;
         for (number, row) in (1..).zip(rows.chunks(1)) {
             let statement = upsert.statement_for(row);
             let reports_key = number == rows.len()
@@ -78,15 +79,14 @@ pub(crate) async fn run(
                 && entity.generates_keys
                 && written.inserted.needs_last_key();
             if reports_key {
-                conn.save_last_id(None).await?;
+                earlier_id = conn.save_last_id().await?.id();
             }
             upsert
                 .execute(statement, row, reports_key, &time, &mut written)
                 .await?;
         }
-        if let Some(id) = written.inserted.id_of_split() {
-            conn.save_last_id(Some(id)).await?;
-        }
+        conn.set_last_id(written.inserted.id_of_split().or(earlier_id))
+            .await?;
     } else {
         upsert
             .execute(write.body.clone(), rows, false, &time, &mut written)

@@ -1,0 +1,103 @@
+//! Decides when a [side connection](super::side) may repeat a login that the server has rejected.
+//!
+//! Consecutive rejections can lock an account, through MySQL's [`FAILED_LOGIN_ATTEMPTS`][mysql],
+//! MariaDB's [`max_password_errors`][mariadb] or an external directory. Other processes add to the
+//! same count, so no number of retries is safe. A successful login resets the count.
+//!
+//! Invariant: unless the account is known to have no lockout, a rejected login is repeated only
+//! after a successful one, or with new connect options. Tested in
+//! `tests/databases/side_connections.rs`.
+//!
+//! [mysql]: https://dev.mysql.com/doc/refman/8.4/en/password-management.html#failed-login-tracking
+//! [mariadb]: https://mariadb.com/kb/en/server-system-variables/#max_password_errors
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use sea_orm::sqlx::{self, Executor, MySqlConnection, MySqlPool, Row};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, RuntimeErr, Statement, TryGetableMany};
+use tokio::time::timeout;
+
+use super::conn::Conn;
+use crate::logs::Chain;
+
+/// The lower-case parts of `SHOW CREATE USER` that reveal a lockout, or external authentication.
+const LOCKOUT_SIGNS: [&str; 4] = [
+    "failed_login_attempts",
+    "with 'authentication_",
+    "with 'auth_pam",
+    " pam",
+];
+
+/// How long an idle connection may take to describe the account.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A login whose credentials the server has rejected.
+#[derive(Default)]
+pub(super) struct Rejection {
+    allows_retry: AtomicBool,
+    /// The server's highest session id after the rejection.
+    last_session: OnceLock<u64>,
+}
+
+impl Rejection {
+    pub(super) fn allows_retry(&self) -> bool {
+        self.allows_retry.load(Ordering::Relaxed)
+    }
+
+    /// Allows a retry if the transaction `conn` or an idle connection of its `pool` shows that one
+    /// is safe. Starts no snapshot, and no login.
+    pub(super) async fn review(&self, conn: Conn<'_>, pool: Option<&MySqlPool>) {
+        match self.is_retry_safe(conn, pool).await {
+            Ok(true) => self.allows_retry.store(true, Ordering::Relaxed),
+            Ok(false) => {}
+            Err(error) => tracing::debug!(
+                name: "hare.side_login_not_reviewed",
+                error = %Chain(&error),
+                "could not determine whether another login would lock the account"
+            ),
+        }
+    }
+
+    async fn is_retry_safe(&self, conn: Conn<'_>, pool: Option<&MySqlPool>) -> Result<bool, DbErr> {
+        let session: u64 = row(conn, "SELECT CAST(CONNECTION_ID() AS UNSIGNED)").await?;
+        let (_, last): (String, String) =
+            row(conn, "SHOW GLOBAL STATUS LIKE 'Connections'").await?;
+        let last = last.parse().unwrap_or(u64::MAX);
+        let after_rejection = *self.last_session.get_or_init(|| last);
+        // A restart resets both the ids and the count of rejections.
+        if session > after_rejection || last < after_rejection {
+            return Ok(true);
+        }
+        let Some(mut idle) = pool.and_then(MySqlPool::try_acquire) else {
+            return Ok(false);
+        };
+        let result = timeout(TIMEOUT, has_no_lockout(&mut idle)).await;
+        (result.unwrap_or(Err(sqlx::Error::PoolTimedOut)))
+            .map_err(|error| DbErr::Query(RuntimeErr::SqlxError(Arc::new(error))))
+    }
+}
+
+/// Returns true if rejected logins cannot lock the account of `idle`.
+///
+/// `SHOW CREATE USER` must not be prepared, as SeaORM's queries are. If MySQL 8.4.2 executes it a
+/// second time, it loops and blocks account management until the server restarts. It must not run
+/// in a transaction either, which would keep its lock on `mysql.user`.
+async fn has_no_lockout(idle: &mut MySqlConnection) -> sqlx::Result<bool> {
+    let sql = "SELECT CAST(FALSE /*M! OR @@max_password_errors < 4294967295 */ AS SIGNED)";
+    let has_limit: i64 = idle.fetch_one(sql).await?.try_get(0)?;
+    let account = idle.fetch_one("SHOW CREATE USER CURRENT_USER()").await?;
+    // The text can contain a binary password hash.
+    let account: Vec<u8> = account.try_get_unchecked(0)?;
+    let account = String::from_utf8_lossy(&account).to_lowercase();
+    Ok(has_limit == 0 && !LOCKOUT_SIGNS.iter().any(|sign| account.contains(sign)))
+}
+
+/// Runs a query that has one row, and decodes that by position.
+pub(super) async fn row<T: TryGetableMany>(conn: Conn<'_>, sql: &str) -> Result<T, DbErr> {
+    let query = Statement::from_string(DbBackend::MySql, sql);
+    let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
+    let row = conn.query_one_raw(query).await?.ok_or_else(missing)?;
+    row.try_get_many_by_index()
+}
