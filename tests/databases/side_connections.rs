@@ -10,7 +10,7 @@ use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{Backend, TestDb, logs, on_backends, unique_name};
 use sea_orm::sqlx::mysql::{MySqlConnectOptions, MySqlPoolOptions};
 use sea_orm::sqlx::{Connection as _, Executor, MySqlPool};
-use sea_orm::{ConnectionTrait, DatabaseConnection, TransactionTrait};
+use sea_orm::{ConnectionTrait, DatabaseConnection, IsolationLevel, TransactionTrait};
 
 use crate::catalog_lookups::{cart, create_carts, delete_cart, number};
 
@@ -189,22 +189,51 @@ async fn rejected_logins_do_not_lock_the_account(t: TestDb) {
 async fn a_rejected_login_is_repeated_if_that_cannot_lock_the_account(t: TestDb) {
     let app = App::start(&t, "", pool_of(2)).await;
     let db = Connection::new(app.pool.clone().into());
-    let message = || OutboxMessage::new("own", &1).unwrap().idempotency_key("a");
-    outbox::enqueue(&db, message()).await.unwrap();
-    let duplicate = async || {
-        let txn = db.begin().await.unwrap();
-        let result = outbox::enqueue(&txn, message()).await;
+    let message = OutboxMessage::new("own", &1).unwrap().idempotency_key("a");
+    let reminder = message
+        .clone()
+        .schedule_key("a")
+        .delay(Duration::from_hours(1));
+    outbox::enqueue(&db, reminder).await.unwrap();
+    let cancel = async |level| {
+        let txn = db.begin_with_config(level, None).await.unwrap();
+        assert!(!outbox::enqueue(&txn, message.clone()).await.unwrap().is_new);
+        let result = outbox::cancel(&txn, "a").await;
         app.assert_no_snapshot(&txn).await;
         txn.rollback().await.unwrap();
         result
     };
     app.alter_user("IDENTIFIED BY 'changed'").await;
     assert!(!app.deletes_aside(1).await || t.backend == Backend::MariaDb);
-    let error = duplicate().await.unwrap_err().to_string();
+    let error = cancel(None).await.unwrap_err().to_string();
     assert!(error.contains("`set_connect_options`"), "{error}");
+    cancel(Some(IsolationLevel::ReadCommitted)).await.unwrap();
     app.alter_user("IDENTIFIED BY ''").await;
-    eventually(async || duplicate().await.is_ok()).await;
+    eventually(async || cancel(None).await.is_ok()).await;
     assert!(app.deletes_aside(1).await);
+    app.stop().await;
+}
+
+#[on_backends(mysql)]
+async fn a_plain_transaction_repeats_a_rejected_login_of_an_account_that_had_no_lockout(t: TestDb) {
+    let app = App::start(&t, "", pool_of(1)).await;
+    assert!(app.deletes_aside(1).await);
+    let db = DatabaseConnection::from(app.pool.clone());
+    let own = number(&db, "SELECT CAST(CONNECTION_ID() AS SIGNED)").await;
+    app.alter_user("IDENTIFIED BY 'changed'").await;
+    let sessions = "SELECT CAST(id AS SIGNED) FROM performance_schema.processlist";
+    let side = format!("{sessions} WHERE user = '{}' AND id <> {own}", app.user);
+    t.execute(&format!("KILL {}", number(&t.db, &side).await))
+        .await;
+    let deletes = async || {
+        let txn = db.begin().await.unwrap();
+        let result = cart::Entity::delete_by_id(1).exec(&txn).await;
+        txn.rollback().await.unwrap();
+        result.is_ok()
+    };
+    eventually(async || !deletes().await).await;
+    app.alter_user("IDENTIFIED BY ''").await;
+    eventually(async || deletes().await).await;
     app.stop().await;
 }
 

@@ -8,13 +8,14 @@ use hare_seaorm::admin::{MissedEvents, OutboxAdmin};
 use hare_seaorm::inbox::{Inbox, InboxConnection};
 use hare_seaorm::outbox::{cancel, enqueue, enqueue_many};
 use hare_seaorm::{
-    Cancellation, Connection, Error, OutboxMessage, capture, history, signal_after_commit,
+    Cancellation, Connection, Error, MemoryDelivery, OutboxMessage, OutboxRelay, capture, history,
+    signal_after_commit,
 };
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
 use hare_seaorm_tests::shop::outbox::tenants;
 use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
-use hare_seaorm_tests::{Shop, TestDb, on_backends};
+use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends};
 use sea_orm::sea_query::{Expr, OnConflict, Query};
 use sea_orm::{
     ActiveModelTrait, ConnectionTrait, DbErr, QueryFilter, Set, TransactionSession,
@@ -239,6 +240,45 @@ async fn a_duplicate_gets_the_holder_that_its_own_transaction_has_written(t: Tes
     let duplicate = enqueue(&txn, message()).await.unwrap();
     assert_eq!((holder.is_new, duplicate.is_new), (true, false));
     assert_eq!(duplicate.event, holder.event);
+    txn.commit().await.unwrap();
+}
+
+#[on_backends(mariadb, mysql)]
+async fn an_uncommitted_event_is_no_holder_if_the_insert_failed_on_its_id(t: TestDb) {
+    let taken = enqueue(&t.db, message()).await.unwrap().event.id;
+    let other = hare_seaorm::begin(&t.db).await.unwrap();
+    enqueue(&other, keyed("once")).await.unwrap();
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    let rollback = async {
+        until_someone_waits_for_a_lock(&t).await;
+        other.rollback().await.unwrap();
+    };
+    let (result, ()) = tokio::join!(enqueue(&txn, keyed("once").id(taken)), rollback);
+    assert!(matches!(result, Err(Error::Integrity { .. })), "{result:?}");
+    txn.rollback().await.unwrap();
+}
+
+#[on_backends(mariadb, mysql)]
+async fn a_second_subscription_sees_the_first_of_its_transaction(t: TestDb) {
+    enqueue(&t.db, message()).await.unwrap();
+    let relay = OutboxRelay::new(t.db.clone(), MemoryDelivery::new());
+    relay.flush(10).await.unwrap();
+    let admin = OutboxAdmin::new(t.db.clone());
+    let txn = hare_seaorm::begin(&t.db).await.unwrap();
+    let create = |name| admin.in_transaction(&txn).create_subscription(name);
+    create("first").await.unwrap_err();
+    create("first").abandon_topics(["*"]).await.unwrap();
+    create("second").await.unwrap();
+    txn.commit().await.unwrap();
+}
+
+#[on_backends(mariadb)]
+async fn a_pool_of_another_server_does_not_fail_a_plain_transaction(t: TestDb) {
+    let other = TestDb::new(Backend::MySql).await;
+    drop(Connection::new(other.db.clone()));
+    let txn = t.another_pool(1).await.begin().await.unwrap();
+    enqueue(&txn, reminder("a")).await.unwrap();
+    assert_eq!(cancel(&txn, "a").await.unwrap(), Cancellation::Cancelled);
     txn.commit().await.unwrap();
 }
 

@@ -71,6 +71,7 @@ impl Conn<'_> {
         #[cfg(feature = "sqlx-mysql")]
         if let Kind::CapturingTransaction(session) = self.kind()
             && let Some(pool) = &session.pool().mysql
+            && !session.pool().is_read_committed
         {
             return Box::pin(self.query_on_side(Some(pool), query, visibility)).await;
         } else if self.is_plain_on_mysql() {

@@ -45,7 +45,13 @@ pub(super) async fn adopt_fingerprint(
     let setup = ["SET autocommit = 1, lock_wait_timeout = 1".to_owned()];
     for statements in [setup.as_slice(), &settings.statements] {
         for statement in statements {
-            side.execute(AssertSqlSafe(statement.as_str())).await?;
+            match side.execute(AssertSqlSafe(statement.as_str())).await {
+                // Another server may lack the database or the role.
+                Err(sqlx::Error::Database(error)) => {
+                    return Err(sqlx::Error::Protocol(format!("{OTHER_SERVER}: {error}")));
+                }
+                result => result.map(drop)?,
+            }
         }
         let sql = format!("SELECT {}", side_fingerprint());
         let rows = side.fetch_all(AssertSqlSafe(sql)).await?;
@@ -55,6 +61,14 @@ pub(super) async fn adopt_fingerprint(
         // A prepared statement keeps the database that was current when it was prepared.
         side.clear_cached_statements().await?;
     }
-    let reason = "the side connection has reached another server or account";
-    Err(sqlx::Error::Protocol(reason.to_owned()))
+    Err(sqlx::Error::Protocol(OTHER_SERVER.to_owned()))
+}
+
+#[cfg(feature = "sqlx-mysql")]
+const OTHER_SERVER: &str = "the side connection has reached another server or account";
+
+/// Returns true if [`adopt_fingerprint`] has failed because the session belongs elsewhere.
+#[cfg(feature = "sqlx-mysql")]
+pub(super) fn is_other_server(error: &sqlx::Error) -> bool {
+    matches!(error, sqlx::Error::Protocol(reason) if reason.starts_with(OTHER_SERVER))
 }

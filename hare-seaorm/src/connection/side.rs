@@ -19,6 +19,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -32,7 +33,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::fingerprint::{SessionSettings, adopt_fingerprint};
 use super::outside_snapshot::Visibility;
 use super::per_pool::PerPool;
-use super::side_login::Rejection;
+use super::side_login::{Rejection, has_no_lockout};
 use crate::logs::Chain;
 
 /// The maximum number of side connections of one pool.
@@ -54,6 +55,8 @@ pub(super) struct SidePool {
     /// Each fingerprint that a connection in the pool has had, and its settings.
     settings: Mutex<HashMap<i64, Arc<SessionSettings>>>,
     target: Mutex<Arc<Target>>,
+    /// Whether the last successful login found that rejections cannot lock the account.
+    had_no_lockout: AtomicBool,
 }
 
 /// The state that ends when the application's pool gets new connect options.
@@ -168,6 +171,10 @@ impl SidePool {
         self.settings.lock().get(&fingerprint).cloned()
     }
 
+    pub(super) fn had_no_lockout(&self) -> bool {
+        self.had_no_lockout.load(Ordering::Relaxed)
+    }
+
     /// Runs `query` on a side connection that has `fingerprint`. If cancelled, closes it.
     pub(super) async fn query(
         &self,
@@ -206,6 +213,7 @@ impl SidePool {
             pool,
             settings: Mutex::default(),
             target: Mutex::new(target),
+            had_no_lockout: AtomicBool::new(false),
         }
     }
 }
@@ -237,8 +245,12 @@ impl Lookup<'_> {
                 Err(error) => error,
             };
             if is_retry || !was_idle {
+                // One slow read of a table says nothing about other queries.
+                let is_slow = matches!(error, sqlx::Error::PoolTimedOut);
                 let failure = Failure::new(error, started_at);
-                failed.lock().insert(self.fingerprint, failure.clone());
+                if !is_slow || self.query.visibility.is_none() {
+                    failed.lock().insert(self.fingerprint, failure.clone());
+                }
                 return Err(failure);
             }
             tracing::debug!(
@@ -299,6 +311,10 @@ impl Lookup<'_> {
         if !is_ready {
             adopt_fingerprint(&mut side, self.fingerprint, self.settings).await?;
         }
+        if !was_idle {
+            let has_no_lockout = has_no_lockout(&mut side).await;
+            (self.sides.had_no_lockout).store(has_no_lockout, Ordering::Relaxed);
+        }
         let answer = self.query.run(&mut side).await?;
         (self.sides.settings.lock()).insert(self.fingerprint, Arc::clone(self.settings));
         // sqlx pings the connection first. The transaction does not wait for that.
@@ -328,13 +344,13 @@ impl Query<'_> {
     }
 }
 
-/// Returns true for a missing table, column, privilege or setting, and for a table that DDL has
-/// locked.
+/// Returns true for an error from the server, unless it ends the connection.
 fn is_about_query(error: &sqlx::Error) -> bool {
     let error = error.as_database_error();
     let error = error.and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
     error.is_some_and(|error| {
-        // `ER_UNKNOWN_SYSTEM_VARIABLE` and `ER_LOCK_WAIT_TIMEOUT`
-        matches!(error.number(), 1193 | 1205) || error.code().is_some_and(|it| it.starts_with("42"))
+        // `ER_CONNECTION_KILLED`, `ER_CLIENT_INTERACTION_TIMEOUT` and connection exceptions
+        !matches!(error.number(), 1927 | 4031)
+            && !error.code().is_some_and(|it| it.starts_with("08"))
     })
 }

@@ -11,12 +11,12 @@
 //! [mysql]: https://dev.mysql.com/doc/refman/8.4/en/password-management.html#failed-login-tracking
 //! [mariadb]: https://mariadb.com/kb/en/server-system-variables/#max_password_errors
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use sea_orm::sqlx::{self, Executor, MySqlConnection, MySqlPool, Row};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, RuntimeErr, Statement, TryGetableMany};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 use tokio::time::timeout;
 
 use super::conn::Conn;
@@ -47,20 +47,27 @@ impl Rejection {
     }
 
     /// Allows a retry if the transaction `conn` or an idle connection of its `pool` shows that one
-    /// is safe. Starts no snapshot, and no login.
-    pub(super) async fn review(&self, conn: Conn<'_>, pool: Option<&MySqlPool>) {
-        match self.is_retry_safe(conn, pool).await {
+    /// is safe. Without an idle connection, it relies on whether the account `had_no_lockout` at an
+    /// earlier login. Starts no snapshot, and no login.
+    pub(super) async fn review(
+        &self,
+        conn: Conn<'_>,
+        pool: Option<&MySqlPool>,
+        had_no_lockout: bool,
+    ) {
+        match self.is_retry_safe(conn, pool, had_no_lockout).await {
             Ok(true) => self.allows_retry.store(true, Ordering::Relaxed),
             Ok(false) => {}
-            Err(error) => tracing::debug!(
-                name: "hare.side_login_not_reviewed",
-                error = %Chain(&error),
-                "could not determine whether another login would lock the account"
-            ),
+            Err(error) => log_failure(&error),
         }
     }
 
-    async fn is_retry_safe(&self, conn: Conn<'_>, pool: Option<&MySqlPool>) -> Result<bool, DbErr> {
+    async fn is_retry_safe(
+        &self,
+        conn: Conn<'_>,
+        pool: Option<&MySqlPool>,
+        had_no_lockout: bool,
+    ) -> Result<bool, DbErr> {
         let session: u64 = row(conn, "SELECT CAST(CONNECTION_ID() AS UNSIGNED)").await?;
         let (_, last): (String, String) =
             row(conn, "SHOW GLOBAL STATUS LIKE 'Connections'").await?;
@@ -70,21 +77,36 @@ impl Rejection {
         if session > after_rejection || last < after_rejection {
             return Ok(true);
         }
-        let Some(mut idle) = pool.and_then(MySqlPool::try_acquire) else {
-            return Ok(false);
-        };
-        let result = timeout(TIMEOUT, has_no_lockout(&mut idle)).await;
-        (result.unwrap_or(Err(sqlx::Error::PoolTimedOut)))
-            .map_err(|error| DbErr::Query(RuntimeErr::SqlxError(Arc::new(error))))
+        Ok(match pool.and_then(MySqlPool::try_acquire) {
+            Some(mut idle) => has_no_lockout(&mut idle).await,
+            None => had_no_lockout,
+        })
     }
 }
 
-/// Returns true if rejected logins cannot lock the account of `idle`.
+/// Returns true if rejected logins certainly cannot lock the account of `idle`.
+pub(super) async fn has_no_lockout(idle: &mut MySqlConnection) -> bool {
+    let result = timeout(TIMEOUT, query_no_lockout(idle)).await;
+    let result = result.unwrap_or(Err(sqlx::Error::PoolTimedOut));
+    result
+        .inspect_err(|error| log_failure(error))
+        .unwrap_or(false)
+}
+
+fn log_failure(error: &(dyn std::error::Error + 'static)) {
+    tracing::debug!(
+        name: "hare.side_login_not_reviewed",
+        error = %Chain(error),
+        "could not determine whether another login would lock the account"
+    );
+}
+
+/// Runs the queries of [`has_no_lockout`].
 ///
 /// `SHOW CREATE USER` must not be prepared, as SeaORM's queries are. If MySQL 8.4.2 executes it a
 /// second time, it loops and blocks account management until the server restarts. It must not run
 /// in a transaction either, which would keep its lock on `mysql.user`.
-async fn has_no_lockout(idle: &mut MySqlConnection) -> sqlx::Result<bool> {
+async fn query_no_lockout(idle: &mut MySqlConnection) -> sqlx::Result<bool> {
     let sql = "SELECT CAST(FALSE /*M! OR @@max_password_errors < 4294967295 */ AS SIGNED)";
     let has_limit: i64 = idle.fetch_one(sql).await?.try_get(0)?;
     let account = idle.fetch_one("SHOW CREATE USER CURRENT_USER()").await?;

@@ -9,7 +9,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, RuntimeErr, Statem
 
 use super::conn::Conn;
 use super::fingerprint::{
-    MARIADB_FINGERPRINT, SESSION_FINGERPRINT, SessionSettings, side_fingerprint,
+    MARIADB_FINGERPRINT, SESSION_FINGERPRINT, SessionSettings, is_other_server, side_fingerprint,
 };
 use super::identifier::backticked;
 use super::outside_snapshot::Visibility;
@@ -49,6 +49,7 @@ impl Conn<'_> {
             arguments,
             visibility,
         };
+        let is_optional = pool.is_none() && visibility.is_some();
         let mut first_failure = None;
         for sides in &candidates {
             match self
@@ -56,6 +57,8 @@ impl Conn<'_> {
                 .await
             {
                 Ok(answer) => return answer.map(Some).map_err(query_error),
+                // The transaction is from a pool that the library has not seen.
+                Err(failure) if is_optional && is_other_server(&failure.error) => {}
                 Err(failure) => first_failure = first_failure.or(Some(failure)),
             }
         }
@@ -83,7 +86,7 @@ impl Conn<'_> {
             let Some(rejection) = rejection.filter(|it| !it.allows_retry()) else {
                 return result;
             };
-            rejection.review(self, pool).await;
+            rejection.review(self, pool, sides.had_no_lockout()).await;
             if is_retry || !rejection.allows_retry() {
                 return result;
             }

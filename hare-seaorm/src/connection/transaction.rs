@@ -53,6 +53,8 @@ pub(super) async fn begin_with_options(
         schema_cache,
         #[cfg(feature = "sqlx-mysql")]
         mysql: super::side::mysql_pool(db).cloned(),
+        #[cfg(feature = "sqlx-mysql")]
+        is_read_committed: matches!(options.isolation_level, Some(IsolationLevel::ReadCommitted)),
     };
     let session = Session::new(begin_cancel_safe(db, options).await?, pool, None);
     Ok(Transaction { session })

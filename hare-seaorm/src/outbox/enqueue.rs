@@ -86,8 +86,9 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 ///   ([`Error::Integrity`] or [`Error::Retryable`]);
 /// - the lock wait for a key that another transaction is writing timed out.
 ///
-/// In a transaction on MariaDB or MySQL, a duplicate or a replacement reads on a side connection,
-/// and can fail for the same reasons as [`cancel`](super::cancel).
+/// In a transaction on MariaDB or MySQL, a replacement reads on a side connection, and can fail
+/// for the same reasons as [`cancel`](super::cancel). A duplicate locks the existing event if it
+/// gets no such connection.
 ///
 /// On PostgreSQL, a failed statement aborts the surrounding transaction, as usual. A duplicate
 /// idempotency key does not.

@@ -21,12 +21,13 @@ use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait,
 use super::enqueued::Enqueued;
 use super::tenant::check_holder;
 use super::validation::missing_unique_key_error;
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::{
     ConfigError, Error, ErrorClass, EventTable, is_invisible_conflict, is_missing_unique_key,
     violated_key_ends_with,
 };
 use crate::event::{OutboxEntity, OutboxEvent};
+use crate::logs::Chain;
 use crate::store::write::idempotency::{find, has_snapshot_isolation, has_unique_key, key_of};
 use crate::store::write::insert::{InsertOutcome, NewEvent, insert_new};
 
@@ -194,9 +195,27 @@ async fn find_holders<E: OutboxEntity>(
         return Ok(HashMap::new());
     }
     let events: Vec<&NewEvent> = conflicts.iter().map(|conflict| conflict.event).collect();
-    let found = find::<E>(conn, &events, false)
-        .await
-        .map_err(lookup_error)?;
+    // On MySQL, an insert that failed on its key has locked it, so the holder is committed or the
+    // transaction's own. After any other failure, it could be another transaction's.
+    let has_locked_key = |conflict: &Conflict<'_>| {
+        let error = conflict.insert_error.as_ref();
+        error.is_some_and(|error| violated_key_ends_with(error, "idempotency_key"))
+    };
+    let visibility = match conflicts.iter().all(has_locked_key) {
+        true => Visibility::Uncommitted,
+        false => Visibility::Committed,
+    };
+    let found = match find::<E>(conn.outside_snapshot(visibility), &events, false).await {
+        Err(error) if matches!(Error::find(&error), Some(Error::Unsupported { .. })) => {
+            tracing::debug!(
+                name: "hare.holders_locked",
+                error = %Chain(&error),
+                "no side connection can look up idempotency keys, so their events are locked"
+            );
+            Vec::new()
+        }
+        found => found.map_err(lookup_error)?,
+    };
     let by_key = found
         .iter()
         .into_group_map_by(|&stored| stored.idempotency_key());

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
-use crate::connection::Conn;
+use crate::connection::{Conn, Visibility};
 use crate::error::Error;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::schedule::{KeyRequest, Prepared};
@@ -37,7 +37,8 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
     };
     let names: HashMap<_, _> = prepared.pending_events().collect();
     let mut ids = Vec::from_iter(names.keys().copied());
-    let mut stored = find_by_ids::<E>(conn, &ids, false).await?;
+    let unlocked = conn.outside_snapshot(Visibility::Uncommitted);
+    let mut stored = find_by_ids::<E>(unlocked, &ids, false).await?;
     if conn.backend() == DbBackend::MySql {
         // These may have been committed after the snapshot. The replacement locks them anyway.
         let found: HashSet<_> = stored.iter().map(OutboxEvent::id).collect();

@@ -93,6 +93,9 @@ pub(super) struct PoolInfo {
     /// The pool itself if it is for MariaDB or MySQL.
     #[cfg(feature = "sqlx-mysql")]
     pub(super) mysql: Option<sea_orm::sqlx::MySqlPool>,
+    /// Whether the transaction was begun as READ COMMITTED, so that its reads keep no snapshot.
+    #[cfg(feature = "sqlx-mysql")]
+    pub(super) is_read_committed: bool,
 }
 
 impl Session {

@@ -104,12 +104,14 @@ impl<'a> Registry<'a> {
         if author == Author::Application && is_switching_back(position.as_deref()) {
             return Err(refusal(SWITCHING_BACK));
         }
+        let has_any = position.is_some()
+            || (author == Author::Application && has_own_subscription(&caller, names).await?);
         Ok(Self {
             caller,
             names,
             author,
             now: row.try_get("", "hare_now")?,
-            has_any: position.is_some(),
+            has_any,
         })
     }
 
@@ -299,6 +301,31 @@ impl<'a> Registry<'a> {
         let row = rows.await?.pop();
         row.map(|row| row.try_get_many_by_index()).transpose()
     }
+}
+
+/// Returns true if the transaction has created a subscription on MySQL, which a committed read
+/// misses. Those of other open transactions are locked, and do not count.
+async fn has_own_subscription(caller: &Caller<'_>, names: &TableNames) -> Result<bool, DbErr> {
+    if names.backend != DbBackend::MySql {
+        return Ok(false);
+    }
+    let ids = caller.unlocked_rows(ids_statement(names), Visibility::Uncommitted);
+    for row in ids.await? {
+        let id: i64 = row.try_get("", "id")?;
+        let by_id = table_sql!(names, "{by_primary} WHERE s.id = {id}", id);
+        let lock = select_statement(names, by_id, " FOR UPDATE SKIP LOCKED");
+        if !caller.rows(lock).await?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn ids_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT s.id FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} LIMIT 16",
+    )
 }
 
 fn refusal(problem: impl Into<String>) -> DbErr {

@@ -11,7 +11,7 @@ use sea_orm::{
 use uuid::Uuid;
 
 use super::insert::{BIND_LIMIT, NewEvent};
-use crate::connection::{Conn, MysqlIndex, Visibility};
+use crate::connection::{Conn, MysqlIndex};
 use crate::event::OutboxEntity;
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, number, pad, sql};
 
@@ -52,8 +52,6 @@ const MAX_COMPOSITE_KEYS: usize = 500;
 ///
 /// With `read_latest`, MySQL uses a locking read, which also sees rows committed after the
 /// transaction's snapshot. Other backends ignore the flag, because they have no such read.
-///
-/// Failed inserts must have locked the keys on MySQL, so that no other session can replace a row.
 pub(crate) async fn find<O: OutboxEntity>(
     conn: Conn<'_>,
     events: &[&NewEvent],
@@ -66,7 +64,7 @@ pub(crate) async fn find<O: OutboxEntity>(
     let mut found = Vec::with_capacity(events.len());
     for chunk in events.chunks(max_keys) {
         let select = find_statement::<O>(conn.backend(), chunk, read_latest);
-        for row in for_read(conn, read_latest).query_all(&select).await? {
+        for row in conn.query_all(&select).await? {
             found.push(O::Model::from_query_result(&row, "")?);
         }
     }
@@ -87,18 +85,9 @@ pub(crate) async fn find_by_ids<O: OutboxEntity>(
         if locks {
             select = select.lock_exclusive();
         }
-        found.extend(select.all(&for_read(conn, locks)).await?);
+        found.extend(select.all(&conn).await?);
     }
     Ok(found)
-}
-
-/// Returns the connection for a read. One without a lock must not start the snapshot, and must see
-/// the transaction's own events.
-fn for_read(conn: Conn<'_>, locks: bool) -> Conn<'_> {
-    match locks {
-        true => conn,
-        false => conn.outside_snapshot(Visibility::Uncommitted),
-    }
 }
 
 /// Returns true if MariaDB's `innodb_snapshot_isolation` is on. A locking read of a row that was
