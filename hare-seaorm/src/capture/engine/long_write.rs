@@ -15,12 +15,17 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult, Statement};
 
 use crate::connection::{Conn, attribution};
 
-/// The most values of keys that a cached write binds. They take up to 3 MB in the server, and a
-/// write of more rows usually takes longer than the eviction.
-pub(super) const MAX_CACHED_VALUES: usize = 2_048;
+/// The most values of keys that a cached write binds. They take about 1 MB in the server. A lower
+/// limit would make the eviction take far longer than the write.
+const MAX_CACHED_VALUES: usize = 1_024;
 
 /// The default of sqlx's `statement_cache_capacity`. A transaction does not reveal its own.
 const CACHE_CAPACITY: usize = 100;
+
+/// Returns true if a padded list of `rows` keys with `width` columns is too long to stay cached.
+pub(super) fn is_long(rows: usize, width: usize) -> bool {
+    rows.next_power_of_two() * width > MAX_CACHED_VALUES
+}
 
 /// Executes `write`, and then evicts it from the connection's cache, also if it has failed.
 pub(super) async fn execute(conn: Conn<'_>, write: Statement) -> Result<ExecResult, DbErr> {

@@ -4,7 +4,7 @@ use sea_orm::sea_query::{Expr, ExprTrait};
 use sea_orm::{DbBackend, DbErr, Value};
 
 use super::find::keys::{MAX_POSTGRES_TUPLES, matches_any, padded, scalar_or_tuple, too_many_keys};
-use super::long_write::MAX_CACHED_VALUES;
+use super::long_write::is_long;
 use crate::capture::data::table_name::TableName;
 use crate::capture::sql::{Clauses, RowFilter, Volatility};
 use crate::connection::Conn;
@@ -48,7 +48,7 @@ pub(super) fn row_list(backend: DbBackend, columns: Vec<Expr>, mut rows: Vec<Exp
         return render(matches_any(backend, &columns, rows).into());
     }
     // A list that is not cached needs no padding.
-    if rows.len() * width <= MAX_CACHED_VALUES {
+    if !is_long(rows.len(), width) {
         rows = padded(rows, backend);
     }
     let second_half = rows.split_off(rows.len() / 2);

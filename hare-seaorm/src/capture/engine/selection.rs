@@ -12,7 +12,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, ExecResult};
 use super::cascade::OwnRows;
 use super::find::keys::too_many_keys;
 use super::find::{Report, Subqueries};
-use super::long_write::{self, MAX_CACHED_VALUES};
+use super::long_write;
 use super::path::{Path, ReadFacts, WriteFacts};
 use super::restrict::{Access, exceeds_packet, restrict, row_list, within_bind_limit};
 use super::retry::Attempt;
@@ -88,7 +88,7 @@ impl<'a> Selection<'a> {
         };
         let is_long = is_mysql
             && scope != Scope::Original
-            && self.rows as usize * self.key.len().max(1) > MAX_CACHED_VALUES;
+            && long_write::is_long(self.rows as usize, self.key.len().max(1));
         Ok(LockedWrite {
             is_long,
             selection: self,

@@ -61,10 +61,10 @@ impl Write {
 
 pub fn program(backend: Backend, rows: usize, seed: u64) -> Program {
     let mut random = StdRng::seed_from_u64(seed);
-    // Both sides of a threshold get the same table, unless it counts the values of two columns.
+    // Some thresholds apply to only one of the tables.
     let table = match rows & !1 {
-        128 | 200 | 1_024 => Table::Pair,
-        512 | 2_048 => Table::Single,
+        128 | 200 | 256 => Table::Pair,
+        512 | 1_024 => Table::Single,
         _ => *[Table::Single, Table::Pair].choose(&mut random).unwrap(),
     };
     let in_transaction = random.random_bool(0.5);

@@ -27,9 +27,9 @@ const THRESHOLDS: [usize; 14] = [
     128,    // `MAX_MYSQL_VALUES`, with two columns
     200,    // `MAX_POSTGRES_TUPLES`
     256,    // `MAX_MYSQL_VALUES`, `MAX_ROWS` of an insert, `MIN_JOINED_VALUES` with two columns
-    512,    // `MIN_JOINED_VALUES`, `MAX_BUFFER_BYTES`
-    1_024,  // `MAX_CACHED_VALUES`, with two columns
-    2_048,  // `MAX_CACHED_VALUES`, `PACKET_CHECK_THRESHOLD`
+    512,    // `MIN_JOINED_VALUES`, `MAX_BUFFER_BYTES`, `MAX_CACHED_VALUES` with two columns
+    1_024,  // `MAX_CACHED_VALUES`
+    2_048,  // `PACKET_CHECK_THRESHOLD`
     4_095,  // `BIND_LIMIT`, for the insert of events
     5_000,  // `MAX_CHUNK_ROWS`
     16_383, // SQLite's bind limit with two columns, `MAX_STATEMENT_BYTES`
