@@ -175,6 +175,78 @@ async fn a_write_through_a_partition_trigger_or_rule_is_refused(t: TestDb) {
     }
 }
 
+#[on_backends(postgres)]
+async fn a_write_to_a_parent_or_child_of_a_captured_table_is_refused(t: TestDb) {
+    t.execute(
+        "CREATE TABLE goods (id int, n int, maker_id int);
+         CREATE TABLE ware () INHERITS (goods);
+         CREATE TABLE other () INHERITS (goods);
+         CREATE TABLE old_ware () INHERITS (ware);
+         INSERT INTO ware VALUES (1, 1, 1)",
+    )
+    .await;
+    let db = Connection::new(t.db.clone());
+    assert_refused(&t, &db, "INSERT INTO old_ware VALUES (2, 1, 1)").await;
+    assert_refused(&t, &db, "DELETE FROM goods").await;
+    let allowed = "INSERT INTO goods VALUES (3, 1, 1); DELETE FROM other";
+    db.execute_unprepared(allowed).await.unwrap();
+}
+
+#[on_backends(postgres)]
+async fn an_insert_that_can_reach_a_captured_partition_is_refused(t: TestDb) {
+    t.execute(
+        "CREATE TABLE goods (id int, n int, maker_id int) PARTITION BY LIST (n);
+         CREATE TABLE ware PARTITION OF goods DEFAULT;
+         INSERT INTO ware VALUES (1, 1, 1)",
+    )
+    .await;
+    let db = Connection::new(t.db.clone());
+    assert_refused(&t, &db, "INSERT INTO goods VALUES (2, 1, 1)").await;
+}
+
+#[on_backends(postgres)]
+async fn a_changed_search_path_hides_no_view_or_function(t: TestDb) {
+    let db = prepare(&t).await;
+    t.execute(
+        "CREATE SCHEMA api;
+         CREATE VIEW api.wares AS SELECT * FROM ware;
+         CREATE FUNCTION api.raise() RETURNS void LANGUAGE sql AS 'UPDATE public.ware SET n = 2';
+         CREATE FUNCTION outer_call() RETURNS void LANGUAGE plpgsql SET search_path = api
+            AS 'BEGIN PERFORM raise(); END'",
+    )
+    .await;
+    assert_refused(&t, &db, "SET search_path = api; UPDATE wares SET n = 2").await;
+    assert_refused(&t, &db, "SELECT outer_call()").await;
+}
+
+#[on_backends(postgres)]
+async fn writes_that_only_resemble_captured_ones_are_allowed(t: TestDb) {
+    let db = prepare(&t).await;
+    t.execute(
+        "CREATE SCHEMA archive;
+         CREATE TABLE archive.ware (n int);
+         CREATE FUNCTION clear() RETURNS void LANGUAGE sql SET search_path = ''
+            AS 'DELETE FROM archive.ware';
+         CREATE VIEW wares AS SELECT * FROM ware;
+         CREATE FUNCTION redirect() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN UPDATE other SET n = new.n; RETURN new; END';
+         CREATE TRIGGER redirect INSTEAD OF UPDATE ON wares FOR EACH ROW
+            EXECUTE FUNCTION redirect()",
+    )
+    .await;
+    for sql in [
+        "SELECT clear()",
+        "UPDATE wares SET n = 2",
+        "DO $$ BEGIN ALTER TABLE ware ADD c int; END $$ LANGUAGE 'plpgsql'",
+    ] {
+        let result = db.execute_unprepared(sql).await;
+        assert!(result.is_ok(), "{sql}: {result:?}");
+    }
+    assert_refused(&t, &db, "DELETE FROM wares").await;
+    let block = "DO LANGUAGE 'plpgsql' $$ BEGIN DELETE FROM ware; END $$";
+    assert_refused(&t, &db, block).await;
+}
+
 /// Creates a procedure without parameters.
 async fn create_procedure(t: &TestDb, name: &str, body: &str) {
     let (start, end) = match t.backend {
@@ -221,11 +293,30 @@ async fn a_call_of_a_routine_that_writes_captured_rows_is_refused(t: TestDb) {
     db.execute_unprepared("CALL copy_n()").await.unwrap();
 }
 
+/// MySQL's `information_schema` shows a body without the escapes of its strings.
+#[on_backends(mariadb, mysql)]
+async fn apostrophes_in_a_routine_hide_no_write(t: TestDb) {
+    let db = prepare(&t).await;
+    let around = |write| format!("SET @a = 'it''s'; {write}; SET @b = 'it''s'");
+    create_procedure(&t, "raise_all", &around("UPDATE ware SET n = 2")).await;
+    create_procedure(
+        &t,
+        "copy_n",
+        &around("UPDATE other JOIN ware SET other.n = 2"),
+    )
+    .await;
+    assert_refused(&t, &db, "CALL raise_all()").await;
+    let txn = db.begin().await.unwrap();
+    assert_refusal(txn.execute_unprepared("CALL raise_all()").await, "a call");
+    txn.execute_unprepared("CALL copy_n()").await.unwrap();
+    txn.commit().await.unwrap();
+}
+
 #[on_backends(mysql)]
 async fn the_lookup_of_a_view_or_procedure_starts_no_snapshot(t: TestDb) {
     let db = prepare(&t).await;
     create_view(&t, "others", "other", "id").await;
-    create_procedure(&t, "raise_other", "UPDATE other SET n = 3").await;
+    create_procedure(&t, "raise_other", "UPDATE other SET n = '3'").await;
     let txn = db.begin().await.unwrap();
     let script = "INSERT INTO others VALUES (2, 2); CALL raise_other()";
     txn.execute_unprepared(script).await.unwrap();
@@ -265,7 +356,7 @@ async fn an_insert_can_read_the_row_count_of_the_previous_statement(t: TestDb) {
     let txn = prepare(&t).await.begin().await.unwrap();
     for sql in [
         "UPDATE maker SET n = 2",
-        "INSERT INTO other VALUES (2, ROW_COUNT(), 0)",
+        "INSERT INTO other VALUES (2, ROW_COUNT(), 0);",
     ] {
         txn.execute_unprepared(sql).await.unwrap();
     }

@@ -10,7 +10,7 @@ use std::collections::{HashSet, VecDeque};
 
 use sea_orm::{DbBackend, DbErr};
 
-use crate::capture::data::TableName;
+use crate::capture::data::{Operation, TableName};
 use crate::capture::schema::catalog::indirect::{
     Indirection, indirect_names, indirections, routines,
 };
@@ -18,6 +18,7 @@ use crate::capture::schema::registry::{self, possible_tables};
 use crate::capture::sql::definition::view_sources;
 use crate::capture::sql::{BypassKind, Call, Naming, Script, WrittenTable};
 use crate::connection::{Conn, LastResultUse};
+use crate::sql::{Token, Tokenizer};
 
 /// A table that a statement writes.
 #[derive(Debug, Clone)]
@@ -31,7 +32,7 @@ pub(crate) struct ReachedTable {
 /// only after the named ones, so a caller that refuses one of those needs no lookup.
 pub(crate) struct ReachedTables {
     found: VecDeque<ReachedTable>,
-    /// The tables that were yielded, and may be views or partitions.
+    /// The tables that may be views or partitions, and were not followed yet.
     unresolved: Vec<ReachedTable>,
     /// The calls that were not followed yet, each with its [`ReachedTable::through`].
     calls: Vec<(Call, Option<TableName>)>,
@@ -44,7 +45,9 @@ impl ReachedTables {
     /// Starts with `script`, which describes `sql`.
     pub(crate) fn new(script: Script, sql: &str, backend: DbBackend) -> Self {
         let only_inserts = || {
-            !sql.contains(';')
+            let is_end = |token: &Token<'_>| *token == Token::Symbol(';');
+            let mut rest = Tokenizer::new(sql, backend).skip_while(|token| !is_end(token));
+            rest.all(|token| is_end(&token))
                 && script.tables.iter().all(|it| it.kind == BypassKind::Insert)
                 && !script
                     .calls
@@ -67,7 +70,6 @@ impl ReachedTables {
     pub(crate) async fn next(&mut self, conn: Conn<'_>) -> Result<Option<ReachedTable>, DbErr> {
         loop {
             if let Some(reached) = self.found.pop_front() {
-                self.unresolved.push(reached.clone());
                 return Ok(Some(reached));
             } else if !self.may_query {
                 return Ok(None);
@@ -95,7 +97,9 @@ impl ReachedTables {
     fn add_table(&mut self, table: WrittenTable, through: Option<&TableName>) {
         if self.seen_tables.insert(table.clone()) {
             let through = through.cloned();
-            self.found.push_back(ReachedTable { table, through });
+            let reached = ReachedTable { table, through };
+            self.unresolved.push(reached.clone());
+            self.found.push_back(reached);
         }
     }
 
@@ -108,8 +112,19 @@ impl ReachedTables {
             return Ok(());
         }
         let through = Some(through.as_ref().unwrap_or(&table.name));
-        for indirection in &*indirections(conn, &table.name).await? {
+        let indirections = indirections(conn, &table.name, table.naming).await?;
+        let is_replaced = |wanted: &Operation| {
+            indirections.iter().any(|it| {
+                matches!(it, Indirection::Trigger { operation, replaces_write: true, .. }
+                    if operation == wanted)
+            })
+        };
+        for indirection in &*indirections {
             match indirection {
+                // Views in several schemas can have this name, each with its own triggers.
+                Indirection::View(_)
+                    if table.naming == Naming::Exact
+                        && table.operations.iter().all(is_replaced) => {}
                 Indirection::View(query) => {
                     for name in view_sources(query, backend) {
                         let columns = table.columns.behind_view(query, backend);
@@ -123,17 +138,17 @@ impl ReachedTables {
                         );
                     }
                 }
-                Indirection::Partition(parent) => {
-                    let name = parent.clone();
-                    self.add_table(
-                        WrittenTable {
-                            name,
-                            ..table.clone()
-                        },
-                        through,
-                    );
+                Indirection::Relative { name, gets_inserts } => {
+                    let mut table = table.clone();
+                    table.name = name.clone();
+                    (table.operations).retain(|it| *gets_inserts || *it != Operation::Insert);
+                    // It is not followed, because its other relatives keep their rows.
+                    let through = through.cloned();
+                    self.found.push_back(ReachedTable { table, through });
                 }
-                Indirection::Trigger { operation, body } => {
+                Indirection::Trigger {
+                    operation, body, ..
+                } => {
                     if table.operations.contains(operation) {
                         self.add(Script::of_body(body, backend, None), through);
                     }

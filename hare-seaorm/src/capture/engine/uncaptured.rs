@@ -26,7 +26,7 @@ use crate::capture::schema::catalog::indirect::indirections;
 use crate::capture::schema::foreign_keys::ParentChange;
 use crate::capture::schema::lookup::{Cascades, cascades_of_uncaptured};
 use crate::capture::schema::registry;
-use crate::capture::sql::Clauses;
+use crate::capture::sql::{Clauses, Naming};
 use crate::connection::{Conn, attribution};
 use crate::error::Error;
 use crate::sql::Fragment;
@@ -111,7 +111,7 @@ pub(crate) async fn is_indirect(
         && reads_row_count(write.body.as_str(), conn.backend());
     Ok(!keeps_count
         && registry::all().next().is_some()
-        && !indirections(conn, table).await?.is_empty())
+        && !indirections(conn, table, Naming::Exact).await?.is_empty())
 }
 
 /// Looks up the foreign keys that `write` triggers on the uncaptured `table`. Returns `None` if the

@@ -15,9 +15,10 @@ use sea_orm::DatabaseBackend::{MySql, Postgres, Sqlite};
 use sea_orm::{DbErr, Statement, TryGetableMany, Value};
 
 use crate::capture::data::{Operation, TableName};
+use crate::capture::schema::registry::possible_tables;
 use crate::capture::sql::definition::trigger_operation;
-use crate::capture::sql::{numbered_statement, quoted};
-use crate::connection::{CatalogScope, Conn};
+use crate::capture::sql::{Naming, numbered_statement, quoted};
+use crate::connection::{CatalogScope, Conn, backticked};
 use crate::error::is_unknown_table;
 
 /// A way in which a write to one relation changes others.
@@ -25,10 +26,19 @@ use crate::error::is_unknown_table;
 pub(crate) enum Indirection {
     /// The relation is a view with this query.
     View(String),
-    /// The relation is a partition of this table.
-    Partition(TableName),
+    /// This table contains some of the relation's rows, through partitioning or inheritance.
+    Relative {
+        name: TableName,
+        /// False for a child by inheritance, to which the server routes no new rows.
+        gets_inserts: bool,
+    },
     /// A trigger or rule of the view runs `body`.
-    Trigger { operation: Operation, body: String },
+    Trigger {
+        operation: Operation,
+        body: String,
+        /// Whether the server writes nothing else for `operation`.
+        replaces_write: bool,
+    },
 }
 
 /// A stored procedure or function that may write.
@@ -54,56 +64,70 @@ const POSTGRES_ROUTINES: &str = "pg_catalog.pg_proc f \
 pub(crate) async fn indirections(
     conn: Conn<'_>,
     name: &TableName,
+    naming: Naming,
 ) -> Result<Arc<Vec<Indirection>>, DbErr> {
+    let in_any_schema = naming != Naming::Exact;
     let load = async {
         match conn.backend() {
-            Postgres => postgres_indirections(conn, name).await,
+            Postgres => postgres_indirections(conn, name, in_any_schema).await,
             MySql => mysql_indirections(conn, name).await,
             _ => sqlite_indirections(conn, name).await,
         }
     };
-    cached(conn, format!("relation {name:?}"), load).await
+    cached(conn, format!("relation {name:?} {in_any_schema}"), load).await
 }
 
 async fn postgres_indirections(
     conn: Conn<'_>,
     name: &TableName,
+    in_any_schema: bool,
 ) -> Result<Vec<Indirection>, DbErr> {
     // The bits of `tgtype` are defined in PostgreSQL's `pg_trigger.h`. For `ev_type`, see
     // <https://www.postgresql.org/docs/current/catalog-pg-rewrite.html>.
     let sql = "SELECT found.* FROM pg_catalog.pg_class c, LATERAL (\
-            SELECT 'view', pg_catalog.pg_get_viewdef(c.oid), NULL WHERE c.relkind = 'v' \
-            UNION ALL SELECT 'partition', p.relname::text, \
-                (SELECT nspname::text FROM pg_catalog.pg_namespace WHERE oid = p.relnamespace) \
-            FROM pg_catalog.pg_partition_ancestors(c.oid) a, pg_catalog.pg_class p \
-            WHERE c.relispartition AND p.oid = a.relid AND p.oid <> c.oid \
+            WITH RECURSIVE relatives (oid, is_above) AS (\
+                SELECT c.oid, d FROM (VALUES (true), (false)) directions (d) \
+                UNION SELECT CASE WHEN is_above THEN inhparent ELSE inhrelid END, is_above \
+                FROM relatives JOIN pg_catalog.pg_inherits \
+                    ON (is_above AND inhrelid = oid) OR (NOT is_above AND inhparent = oid)) \
+            SELECT 'view', pg_catalog.pg_get_viewdef(c.oid), NULL, false WHERE c.relkind = 'v' \
+            UNION ALL SELECT CASE WHEN is_above THEN 'parent' ELSE 'child' END, p.relname::text, \
+                (SELECT nspname::text FROM pg_catalog.pg_namespace WHERE oid = p.relnamespace), \
+                is_above OR p.relispartition \
+            FROM relatives JOIN pg_catalog.pg_class p USING (oid) WHERE p.oid <> c.oid \
             UNION ALL SELECT o.name, \
-                (SELECT prosrc FROM pg_catalog.pg_proc WHERE oid = t.tgfoid), NULL \
+                (SELECT prosrc FROM pg_catalog.pg_proc WHERE oid = t.tgfoid), NULL, \
+                t.tgtype & 64 <> 0 \
             FROM pg_catalog.pg_trigger t, \
                 (VALUES (4, 'insert'), (8, 'delete'), (16, 'update')) o (flag, name) \
             WHERE c.relkind = 'v' AND t.tgrelid = c.oid AND t.tgtype & o.flag <> 0 \
             UNION ALL SELECT \
                 CASE r.ev_type WHEN '2' THEN 'update' WHEN '3' THEN 'insert' ELSE 'delete' END, \
-                pg_catalog.pg_get_ruledef(r.oid), NULL \
+                pg_catalog.pg_get_ruledef(r.oid), NULL, r.is_instead \
             FROM pg_catalog.pg_rewrite r \
             WHERE c.relkind = 'v' AND r.ev_class = c.oid AND r.ev_type <> '1') found \
-        WHERE c.relname = $1::name AND (c.relkind = 'v' OR c.relispartition) \
+        WHERE c.relname = $1::name AND c.relkind IN ('v', 'r', 'p', 'f') \
             AND COALESCE((SELECT nspname = $2 FROM pg_catalog.pg_namespace \
-                WHERE oid = c.relnamespace), pg_catalog.pg_table_is_visible(c.oid))";
-    let found: Vec<(String, Option<String>, _)> = rows_about(conn, sql, name).await?;
-    let decode = |(kind, text, schema): (String, Option<String>, _)| {
+                WHERE oid = c.relnamespace), $3 OR pg_catalog.pg_table_is_visible(c.oid))";
+    let (table, schema) = (name.table.clone().into(), name.schema.clone().into());
+    let found = rows(conn, sql, &[table, schema, in_any_schema.into()]).await?;
+    let decode = |(kind, text, schema, flag): (String, Option<String>, _, bool)| {
         let mut operations = [Operation::Insert, Operation::Update, Operation::Delete].into_iter();
-        Some(match operations.find(|it| it.as_str() == kind) {
-            Some(operation) => Indirection::Trigger {
+        match operations.find(|it| it.as_str() == kind) {
+            Some(operation) => Some(Indirection::Trigger {
                 operation,
                 body: text?,
-            },
-            None if kind == "view" => Indirection::View(text?),
-            None => Indirection::Partition(TableName {
-                schema,
-                table: text?,
+                replaces_write: flag,
             }),
-        })
+            None if kind == "view" => Some(Indirection::View(text?)),
+            None => {
+                let (table, gets_inserts) = (text?, flag);
+                let name = TableName { schema, table };
+                // A table can have thousands of partitions, and each write would check them all.
+                let matters = kind == "parent" || possible_tables(&name, Postgres).len() > 0;
+                matters.then_some(Indirection::Relative { name, gets_inserts })
+            }
+        }
     };
     Ok(found.into_iter().filter_map(decode).collect())
 }
@@ -134,7 +158,11 @@ async fn sqlite_indirections(conn: Conn<'_>, name: &TableName) -> Result<Vec<Ind
     );
     let decode = |body: String| {
         let operation = trigger_operation(&body)?;
-        Some(Indirection::Trigger { operation, body })
+        Some(Indirection::Trigger {
+            operation,
+            body,
+            replaces_write: true,
+        })
     };
     let triggers = rows(conn, &sql, &[name.table.clone().into()]).await?;
     Ok(triggers.into_iter().filter_map(decode).collect())
@@ -155,34 +183,59 @@ async fn sqlite_objects(conn: Conn<'_>) -> Result<String, DbErr> {
 
 /// Returns the routines that a call of `name` may run.
 pub(crate) async fn routines(conn: Conn<'_>, name: &TableName) -> Result<Arc<Vec<Routine>>, DbErr> {
-    let sql = match conn.backend() {
-        // A `BEGIN ATOMIC` body has no source. The `SET` stands for the routine's own.
-        Postgres => format!(
-            "SELECT concat(CASE WHEN f.proconfig::text LIKE '%search_path=%' \
-                    THEN 'SET search_path = DEFAULT; ' END, \
-                COALESCE(NULLIF(f.prosrc, ''), substr(pg_catalog.pg_get_functiondef(f.oid), 7))), \
-                l.lanname IN ('sql', 'plpgsql'), NULL::text \
-             FROM {POSTGRES_ROUTINES} AND f.proname = $1::name \
-                AND COALESCE((SELECT nspname = $2 FROM pg_catalog.pg_namespace \
-                    WHERE oid = f.pronamespace), pg_catalog.pg_function_is_visible(f.oid))"
-        ),
-        _ => "SELECT CAST(routine_definition AS CHAR), routine_body = 'SQL', \
-                CAST(routine_schema AS CHAR) FROM information_schema.routines \
-             WHERE routine_name = ? AND routine_schema = COALESCE(?, DATABASE())"
-            .to_owned(),
-    };
-    let decode = |(body, is_sql, schema): (Option<String>, _, _)| {
-        Some(Routine {
-            body: body?,
-            is_sql,
-            schema,
-        })
-    };
     let load = async {
-        let found = rows_about(conn, &sql, name).await?;
-        Ok(found.into_iter().filter_map(decode).collect())
+        match conn.backend() {
+            Postgres => postgres_routines(conn, name).await,
+            _ => mysql_routines(conn, name).await,
+        }
     };
     cached(conn, format!("routine {name:?}"), load).await
+}
+
+/// An unqualified name matches every schema, because the caller may have its own `search_path`.
+async fn postgres_routines(conn: Conn<'_>, name: &TableName) -> Result<Vec<Routine>, DbErr> {
+    // A `BEGIN ATOMIC` body has no source. The `SET` stands for the routine's own.
+    let sql = format!(
+        "SELECT concat(CASE WHEN f.proconfig::text LIKE '%search_path=%' \
+                THEN 'SET search_path = DEFAULT; ' END, \
+            COALESCE(NULLIF(f.prosrc, ''), substr(pg_catalog.pg_get_functiondef(f.oid), 7))), \
+            l.lanname IN ('sql', 'plpgsql') \
+         FROM {POSTGRES_ROUTINES} AND f.proname = $1::name \
+            AND COALESCE((SELECT nspname = $2 FROM pg_catalog.pg_namespace \
+                WHERE oid = f.pronamespace), true)"
+    );
+    let decode = |(body, is_sql)| Routine {
+        body,
+        is_sql,
+        schema: None,
+    };
+    let found = rows_about(conn, &sql, name).await?;
+    Ok(found.into_iter().map(decode).collect())
+}
+
+async fn mysql_routines(conn: Conn<'_>, name: &TableName) -> Result<Vec<Routine>, DbErr> {
+    let sql = "SELECT CAST(routine_definition AS CHAR), routine_body = 'SQL', \
+            CAST(routine_schema AS CHAR), CAST(routine_type AS CHAR) \
+        FROM information_schema.routines \
+        WHERE routine_name = ? AND routine_schema = COALESCE(?, DATABASE()) \
+            AND routine_type IN ('PROCEDURE', 'FUNCTION') AND routine_definition IS NOT NULL";
+    let found: Vec<(String, bool, String, String)> = rows_about(conn, sql, name).await?;
+    let mut routines = Vec::new();
+    for (mut body, is_sql, schema, kind) in found {
+        // MySQL has removed the escapes from the strings, so their ends are unknown.
+        if body.contains(['\'', '"']) {
+            let (schema, name) = (backticked(&schema), backticked(&name.table));
+            let show = format!("SHOW CREATE {kind} {schema}.{name}");
+            let shown: Vec<(String, String, Option<String>)> = rows(conn, &show, &[]).await?;
+            body = shown.into_iter().find_map(|it| it.2).unwrap_or(body);
+        }
+        routines.push(Routine {
+            body,
+            is_sql,
+            schema: Some(schema),
+        });
+    }
+    Ok(routines)
 }
 
 /// Returns the names of the application's views, partitions and routines, in lower case. It saves a
@@ -192,7 +245,8 @@ pub(crate) async fn indirect_names(conn: Conn<'_>) -> Result<Arc<HashSet<String>
         let sql = match conn.backend() {
             Postgres => format!(
                 "SELECT relname::text FROM pg_catalog.pg_class WHERE oid >= 16384 \
-                    AND (relkind = 'v' OR relispartition AND relkind IN ('r', 'p', 'f')) \
+                    AND (relkind = 'v' OR relkind IN ('r', 'p', 'f') AND (relhassubclass \
+                        OR oid IN (SELECT inhrelid FROM pg_catalog.pg_inherits))) \
                  UNION SELECT f.proname::text FROM {POSTGRES_ROUTINES}"
             ),
             MySql => "SELECT CAST(table_name AS CHAR) FROM information_schema.views \

@@ -10,9 +10,11 @@ use crate::sql::{Token, TokenCursor};
 /// Built-in functions that applications often select alone, and that [`Volatility`] does not know.
 #[rustfmt::skip]
 const SESSION_FUNCTIONS: &[&str] = &[
-    "clock_timestamp", "connection_id", "current_database", "current_schema", "current_setting",
-    "current_user", "currval", "database", "found_rows", "hashtext", "last_insert_id", "lastval",
-    "release_lock", "row_count", "set_config", "setval", "sleep", "txid_current", "user", "version",
+    "clock_timestamp", "connection_id", "current_database", "current_role", "current_schema",
+    "current_setting", "current_user", "currval", "database", "found_rows", "hashtext",
+    "is_free_lock", "is_used_lock", "last_insert_id", "lastval", "release_all_locks",
+    "release_lock", "row_count", "schema", "session_user", "set_config", "setval", "sleep",
+    "txid_current", "user", "version",
 ];
 
 /// A routine that a statement may call.

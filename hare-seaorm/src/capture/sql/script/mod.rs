@@ -232,7 +232,7 @@ impl Scanner {
         for table in tables {
             self.script.tables.push(WrittenTable {
                 name: self.qualified(table.name.clone()),
-                naming: self.naming,
+                naming: (table.name.schema.as_ref()).map_or(self.naming, |_| Naming::Exact),
                 ..table
             });
         }
@@ -249,9 +249,13 @@ impl Scanner {
     /// Scans the body of a `DO` block. Returns false unless it is one string of PL/pgSQL.
     fn scan_do_block(&mut self, statement: &Statement<'_>) -> bool {
         let mut cursor = TokenCursor::new(&statement.tokens, Postgres);
-        let is_sql =
-            !cursor.skip_past("language") || cursor.take_identifier().as_deref() == Some("plpgsql");
-        match statement.strings[..] {
+        let mut strings = statement.strings.clone();
+        // The language can be a string too.
+        strings.retain(|string| string.content() != "plpgsql");
+        let is_sql = !cursor.skip_past("language")
+            || strings.len() < statement.strings.len()
+            || cursor.take_identifier().as_deref() == Some("plpgsql");
+        match strings[..] {
             [body] if is_sql => {
                 self.scan(&body.content(), Source::Body);
                 true
