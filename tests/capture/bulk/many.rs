@@ -75,12 +75,12 @@ async fn a_chunked_update_emits_one_event_per_row(t: Shop) {
         assert_eq!(affected, 5_100);
         // The update is one statement. SQLite inserts the events with three more, and reads the
         // before images with one. MariaDB and MySQL take one for each 256 events or after images,
-        // so that no cached statement is long.
+        // so that no cached statement is long, and 100 to evict the update.
         let expected = match (t.backend, module) {
             (Backend::Postgres, _) => 1,
-            (Backend::MariaDb | Backend::MySql, "both") => 53,
-            (Backend::MariaDb | Backend::MySql, "after") => 51,
-            (Backend::MariaDb | Backend::MySql, _) => 30,
+            (Backend::MariaDb | Backend::MySql, "both") => 153,
+            (Backend::MariaDb | Backend::MySql, "after") => 151,
+            (Backend::MariaDb | Backend::MySql, _) => 130,
             (Backend::Sqlite, "both") => 5,
             (Backend::Sqlite, _) => 4,
         };
