@@ -351,6 +351,22 @@ async fn reads_cost_no_lookup_and_writes_a_cached_one(t: TestDb) {
     );
 }
 
+#[on_backends(postgres, mariadb, matrix(mysql))]
+async fn the_transactions_of_a_plain_pool_share_their_lookups(t: TestDb) {
+    prepare(&t).await;
+    let mut pool = t.another_pool(1).await;
+    let statements = Statements::watch(&mut pool);
+    let start = std::time::Instant::now();
+    for id in 2..22 {
+        let txn = hare_seaorm::begin(&pool).await.unwrap();
+        let sql = format!("INSERT INTO other (id) VALUES ({id})");
+        txn.execute_unprepared(&sql).await.unwrap();
+        txn.commit().await.unwrap();
+    }
+    let lookups = statements.take_all().len() as u64;
+    assert!(lookups <= 2 * (2 + start.elapsed().as_secs()), "{lookups}");
+}
+
 #[on_backends(mariadb, matrix(mysql))]
 async fn an_insert_can_read_the_row_count_of_the_previous_statement(t: TestDb) {
     let txn = prepare(&t).await.begin().await.unwrap();

@@ -3,6 +3,7 @@
 use hare_seaorm::{MemoryDelivery, Start, Subscription, outbox};
 use hare_seaorm_tests::bench::{message, write_messages};
 use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
+use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::subscriptions::{empty_relay, flush, taken};
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ConnectionTrait, TransactionTrait};
@@ -14,10 +15,13 @@ async fn a_writer_can_repeat_two_idempotency_keys_in_reverse_order(t: TestDb) {
         return;
     }
     let keyed = |key: &str| message("a").ordering_key("k").idempotency_key(key);
+    // A writer locks an event only if that is newer than its snapshot, and if it has no side
+    // connection. The library never sees this role's pool.
+    let writer = Role::new(&t).await;
+    writer.grant_only(&["ALL ON hare_outbox"]).await;
     for start in [Start::Now, Start::Retained] {
         t.execute("DELETE FROM hare_outbox").await;
-        // A writer locks an event only if that is newer than its snapshot.
-        let transaction = t.db.begin().await.unwrap();
+        let transaction = writer.db.begin().await.unwrap();
         transaction
             .execute_unprepared("SELECT * FROM hare_outbox")
             .await
@@ -41,4 +45,5 @@ async fn a_writer_can_repeat_two_idempotency_keys_in_reverse_order(t: TestDb) {
         tokio::join!(flush(&relay), writing);
         assert_eq!(taken(&delivery), written);
     }
+    writer.drop().await;
 }

@@ -100,7 +100,7 @@ pub fn is_about_foreign_keys(sql: &str) -> bool {
         ".sqlite_schema",
         "referable",
         // The views and partitions behind an uncaptured table.
-        "pg_partition_ancestors(c.oid) a, ",
+        "WITH RECURSIVE relatives",
         "pragma_database_list UNION",
         "information_schema.views",
         // The fingerprint and the settings of a session that needs a side connection.

@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep};
 
 use super::conn::Conn;
 use super::kind::Kind;
-use super::outside_snapshot::Visibility;
 use super::session::Fact;
+use super::visibility::Visibility;
 use crate::error::Error;
 
 /// How long to retry while a table is locked. The session that alters the table may itself be

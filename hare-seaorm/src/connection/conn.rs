@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 #[cfg(feature = "rbac")]
 use sea_orm::sea_query::{Asterisk, Query, TableRef};
 use sea_orm::{
@@ -16,14 +17,13 @@ use uuid::Uuid;
 
 use super::downcast::{self, DataStatement, downcast_statement};
 use super::kind::Kind;
-use super::last_id::KnownLastId;
-use super::outside_snapshot::Visibility;
 use super::reservation::Reserve;
 #[cfg(feature = "rbac")]
 use super::restricted::Restricted;
 use super::schema_cache::SchemaCache;
 use super::server::{UNKNOWN_VERSION, postgres_version};
 use super::session::{LockedFacts, SessionGuard};
+use super::visibility::Visibility;
 use crate::error::Error;
 use crate::event::transaction::new_id;
 use crate::forward::forward_async;
@@ -65,6 +65,10 @@ pub(crate) struct Conn<'a> {
     #[cfg(feature = "rbac")]
     user: Option<&'a sea_orm::RestrictedConnection>,
 }
+
+/// The session's last id, from when a write has read it until a statement may have changed it.
+#[derive(Debug, Default)]
+pub(crate) struct KnownLastId(pub(super) Mutex<Option<u64>>);
 
 impl std::fmt::Debug for Conn<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

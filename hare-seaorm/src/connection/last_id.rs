@@ -10,20 +10,15 @@
 //!
 //! [restored]: https://dev.mysql.com/doc/refman/8.4/en/information-functions.html#function_last-insert-id
 
-use parking_lot::Mutex;
 use sea_orm::sea_query::{Expr, SelectStatement};
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
-use super::conn::Conn;
+use super::conn::{Conn, KnownLastId};
 use super::session::LastResultUse;
 use crate::sql::starts_with_keyword;
 
 const LAST_ID: &str = "CAST(LAST_INSERT_ID() AS UNSIGNED)";
 const ALIAS: &str = "hare_last_id";
-
-/// The session's last id, from when a write has read it until a statement may have changed it.
-#[derive(Debug, Default)]
-pub(crate) struct KnownLastId(Mutex<Option<u64>>);
 
 /// The result of [`Conn::save_last_id`].
 pub(crate) enum SavedId {

@@ -44,6 +44,7 @@ mod side_query;
 mod termination;
 pub(crate) mod transaction;
 mod transaction_state;
+mod visibility;
 pub(crate) mod wrapper;
 
 use sea_orm::DbBackend;
@@ -56,6 +57,7 @@ pub(crate) use cancellation::{
     begin_in_current_task, begin_reserved, in_new_transaction, run_to_completion,
 };
 pub(crate) use catalog::CatalogScope;
+pub(crate) use conn::KnownLastId;
 pub(crate) use conn::{CallbackConn, Conn, unknown_connection};
 pub use downcast::{ConnectionRef, register, register_wrapper};
 pub(crate) use downcast::{DataStatement, downcast_statement};
@@ -68,8 +70,7 @@ pub use hare_seaorm_derive::ConnectionWrapper;
 pub(crate) use identifier::backticked;
 pub(crate) use indexes::MysqlIndex;
 pub(crate) use kind::Kind;
-pub(crate) use last_id::{KnownLastId, SavedId};
-pub(crate) use outside_snapshot::Visibility;
+pub(crate) use last_id::SavedId;
 pub use pool::Connection;
 pub(crate) use pool_limit::{Concurrency, PoolLimit, PoolPermit};
 pub(crate) use recovery::{CloseOnCancel, close_idle_connections, spare_pool};
@@ -84,6 +85,7 @@ pub(crate) use server::{
 pub(crate) use session::{Fact, LINGERING_SAVEPOINTS, LastResultUse, LockedFacts};
 pub(crate) use transaction::{Transaction, begin};
 pub(crate) use transaction_state::RollbackReason;
+pub(crate) use visibility::Visibility;
 pub use wrapper::ConnectionWrapper;
 
 /// Fails if this crate's driver feature for `backend`, such as `sqlx-postgres`, is disabled. The

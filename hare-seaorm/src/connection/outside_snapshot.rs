@@ -14,16 +14,7 @@ use futures_util::future::BoxFuture;
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::conn::Conn;
-
-/// The rows that a read outside the snapshot sees.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Visibility {
-    /// The latest committed rows, without the transaction's own changes.
-    Committed,
-    /// Also the changes of all open transactions, including this one. Use it only for rows that
-    /// the transaction has locked, or will lock and read again.
-    Uncommitted,
-}
+use super::visibility::Visibility;
 
 impl<'a> Conn<'a> {
     /// Returns a connection whose queries do not start the snapshot of the application's

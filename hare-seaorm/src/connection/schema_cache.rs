@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use sea_orm::DbErr;
+use sea_orm::{DatabaseConnection, DbErr};
 
 /// How long a cached value is used before it is loaded again.
 const MAX_AGE: Duration = Duration::from_secs(1);
@@ -17,8 +17,10 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 pub(crate) struct SchemaCache {
     entry: Mutex<Option<Entry>>,
     confirmed_at: Mutex<HashMap<TypeId, Instant>>,
-    objects: Mutex<HashMap<String, Entry>>,
+    objects: Arc<Objects>,
 }
+
+type Objects = Mutex<HashMap<String, Entry>>;
 
 #[derive(Debug, Clone)]
 struct Entry {
@@ -34,6 +36,29 @@ impl Entry {
 }
 
 impl SchemaCache {
+    /// Returns an empty cache that shares the descriptions of objects with the others of `db`.
+    /// Otherwise each transaction would take a round trip for each uncaptured table that it writes.
+    pub(super) fn of_transaction(db: &DatabaseConnection) -> Self {
+        #[cfg(any(feature = "sqlx-mysql", feature = "sqlx-postgres"))]
+        static OBJECTS: super::per_pool::PerConnectOptions<Objects> =
+            super::per_pool::PerConnectOptions::new();
+        let objects = match db.inner {
+            #[cfg(feature = "sqlx-mysql")]
+            sea_orm::DatabaseConnectionType::SqlxMySqlPoolConnection(_) => {
+                OBJECTS.get(db.get_mysql_connection_pool())
+            }
+            #[cfg(feature = "sqlx-postgres")]
+            sea_orm::DatabaseConnectionType::SqlxPostgresPoolConnection(_) => {
+                OBJECTS.get(db.get_postgres_connection_pool())
+            }
+            _ => Arc::default(),
+        };
+        Self {
+            objects,
+            ..Self::default()
+        }
+    }
+
     /// Returns true if the cache holds a value that has not expired.
     pub(crate) fn is_fresh(&self) -> bool {
         self.entry.lock().as_ref().is_some_and(Entry::is_fresh)

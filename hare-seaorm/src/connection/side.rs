@@ -31,9 +31,9 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fingerprint::{SessionSettings, adopt_fingerprint};
-use super::outside_snapshot::Visibility;
 use super::per_pool::PerPool;
 use super::side_login::{Rejection, has_no_lockout};
+use super::visibility::Visibility;
 use crate::logs::Chain;
 
 /// The maximum number of side connections of one pool.

@@ -15,11 +15,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use sea_orm::DbErr;
 use sea_orm::sqlx::{self, Executor, MySqlConnection, MySqlPool, Row};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement, TryGetableMany};
 use tokio::time::timeout;
 
-use super::conn::Conn;
 use crate::logs::Chain;
 
 /// The lower-case parts of `SHOW CREATE USER` that reveal a lockout, or external authentication.
@@ -32,6 +31,12 @@ const LOCKOUT_SIGNS: [&str; 4] = [
 
 /// How long an idle connection may take to describe the account.
 const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The id of a transaction's session, and the server's highest one.
+pub(super) struct SessionIds {
+    pub(super) own: u64,
+    pub(super) last: u64,
+}
 
 /// A login whose credentials the server has rejected.
 #[derive(Default)]
@@ -46,41 +51,28 @@ impl Rejection {
         self.allows_retry.load(Ordering::Relaxed)
     }
 
-    /// Allows a retry if the transaction `conn` or an idle connection of its `pool` shows that one
-    /// is safe. Without an idle connection, it relies on whether the account `had_no_lockout` at an
-    /// earlier login. Starts no snapshot, and no login.
+    /// Allows a retry if a transaction's `sessions` or an idle connection of its `pool` show that
+    /// one is safe. Without an idle connection, it relies on whether the account `had_no_lockout` at
+    /// an earlier login. Starts no login.
     pub(super) async fn review(
         &self,
-        conn: Conn<'_>,
+        sessions: Result<SessionIds, DbErr>,
         pool: Option<&MySqlPool>,
         had_no_lockout: bool,
     ) {
-        match self.is_retry_safe(conn, pool, had_no_lockout).await {
-            Ok(true) => self.allows_retry.store(true, Ordering::Relaxed),
-            Ok(false) => {}
-            Err(error) => log_failure(&error),
-        }
-    }
-
-    async fn is_retry_safe(
-        &self,
-        conn: Conn<'_>,
-        pool: Option<&MySqlPool>,
-        had_no_lockout: bool,
-    ) -> Result<bool, DbErr> {
-        let session: u64 = row(conn, "SELECT CAST(CONNECTION_ID() AS UNSIGNED)").await?;
-        let (_, last): (String, String) =
-            row(conn, "SHOW GLOBAL STATUS LIKE 'Connections'").await?;
-        let last = last.parse().unwrap_or(u64::MAX);
+        let SessionIds { own, last } = match sessions {
+            Ok(sessions) => sessions,
+            Err(error) => return log_failure(&error),
+        };
         let after_rejection = *self.last_session.get_or_init(|| last);
         // A restart resets both the ids and the count of rejections.
-        if session > after_rejection || last < after_rejection {
-            return Ok(true);
-        }
-        Ok(match pool.and_then(MySqlPool::try_acquire) {
-            Some(mut idle) => has_no_lockout(&mut idle).await,
-            None => had_no_lockout,
-        })
+        let is_safe = own > after_rejection
+            || last < after_rejection
+            || match pool.and_then(MySqlPool::try_acquire) {
+                Some(mut idle) => has_no_lockout(&mut idle).await,
+                None => had_no_lockout,
+            };
+        self.allows_retry.fetch_or(is_safe, Ordering::Relaxed);
     }
 }
 
@@ -114,12 +106,4 @@ async fn query_no_lockout(idle: &mut MySqlConnection) -> sqlx::Result<bool> {
     let account: Vec<u8> = account.try_get_unchecked(0)?;
     let account = String::from_utf8_lossy(&account).to_lowercase();
     Ok(has_limit == 0 && !LOCKOUT_SIGNS.iter().any(|sign| account.contains(sign)))
-}
-
-/// Runs a query that has one row, and decodes that by position.
-pub(super) async fn row<T: TryGetableMany>(conn: Conn<'_>, sql: &str) -> Result<T, DbErr> {
-    let query = Statement::from_string(DbBackend::MySql, sql);
-    let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
-    let row = conn.query_one_raw(query).await?.ok_or_else(missing)?;
-    row.try_get_many_by_index()
 }

@@ -5,16 +5,18 @@ use std::sync::Arc;
 use sea_orm::sea_query::OptionEnum;
 use sea_orm::sqlx::mysql::MySqlArguments;
 use sea_orm::sqlx::{self, Arguments, MySqlPool};
-use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, RuntimeErr, Statement, Value};
+use sea_orm::{
+    ConnectionTrait, DbBackend, DbErr, QueryResult, RuntimeErr, Statement, TryGetableMany, Value,
+};
 
 use super::conn::Conn;
 use super::fingerprint::{
     MARIADB_FINGERPRINT, SESSION_FINGERPRINT, SessionSettings, is_other_server, side_fingerprint,
 };
 use super::identifier::backticked;
-use super::outside_snapshot::Visibility;
 use super::side::{self, Answer, Failure, MAX_CONNECTIONS, Query, SidePool};
-use super::side_login::row;
+use super::side_login::SessionIds;
+use super::visibility::Visibility;
 use crate::error::Error;
 use crate::logs::Chain;
 
@@ -86,7 +88,8 @@ impl Conn<'_> {
             let Some(rejection) = rejection.filter(|it| !it.allows_retry()) else {
                 return result;
             };
-            rejection.review(self, pool, sides.had_no_lockout()).await;
+            let sessions = self.session_ids().await;
+            (rejection.review(sessions, pool, sides.had_no_lockout())).await;
             if is_retry || !rejection.allows_retry() {
                 return result;
             }
@@ -109,6 +112,15 @@ impl Conn<'_> {
         let (of_session, of_side) = row(self, &sql).await?;
         self.record_fingerprint(of_session);
         Ok((visibility.is_some() || of_session != MARIADB_FINGERPRINT).then_some(of_side))
+    }
+
+    /// Starts no snapshot.
+    async fn session_ids(self) -> Result<SessionIds, DbErr> {
+        let own = row(self, "SELECT CAST(CONNECTION_ID() AS UNSIGNED)").await?;
+        let (_, last): (String, String) =
+            row(self, "SHOW GLOBAL STATUS LIKE 'Connections'").await?;
+        let last = last.parse().unwrap_or(u64::MAX);
+        Ok(SessionIds { own, last })
     }
 
     async fn session_settings(self) -> Result<SessionSettings, DbErr> {
@@ -143,6 +155,14 @@ impl Conn<'_> {
         let query = Statement::from_string(DbBackend::MySql, sql);
         Ok(self.query_one_raw(query).await?.is_some())
     }
+}
+
+/// Runs a query that has one row, and decodes that by position.
+async fn row<T: TryGetableMany>(conn: Conn<'_>, sql: &str) -> Result<T, DbErr> {
+    let query = Statement::from_string(DbBackend::MySql, sql);
+    let missing = || DbErr::RecordNotFound("the settings of the session".to_owned());
+    let row = conn.query_one_raw(query).await?.ok_or_else(missing)?;
+    row.try_get_many_by_index()
 }
 
 /// Binds the values of `query` as SeaORM does. Returns `None` for a type that is unusual in a key.

@@ -36,7 +36,8 @@ use crate::logs::Chain;
 /// # Cancel safety
 /// If cancelled, the transaction is rolled back and its connection is returned to the pool.
 pub async fn begin(db: &DatabaseConnection) -> Result<Transaction, DbErr> {
-    begin_with_options(db, TransactionOptions::default(), Arc::default())
+    let schema_cache = Arc::new(SchemaCache::of_transaction(db));
+    begin_with_options(db, TransactionOptions::default(), schema_cache)
         .boxed()
         .await
 }

@@ -14,6 +14,7 @@ use itertools::Itertools;
 use sea_orm::DatabaseBackend::{MySql, Postgres, Sqlite};
 use sea_orm::{DbErr, Statement, TryGetableMany, Value};
 
+use super::sqlite::may_have_sqlite_triggers;
 use crate::capture::data::{Operation, TableName};
 use crate::capture::schema::registry::possible_tables;
 use crate::capture::sql::definition::trigger_operation;
@@ -151,6 +152,10 @@ async fn mysql_indirections(conn: Conn<'_>, name: &TableName) -> Result<Vec<Indi
 /// Only its `INSTEAD OF` triggers make a SQLite view writable:
 /// <https://www.sqlite.org/lang_createview.html>.
 async fn sqlite_indirections(conn: Conn<'_>, name: &TableName) -> Result<Vec<Indirection>, DbErr> {
+    // Unlike the query below, this takes constant time.
+    if !may_have_sqlite_triggers(conn, name).await? {
+        return Ok(Vec::new());
+    }
     let objects = sqlite_objects(conn).await?;
     let sql = format!(
         "SELECT sql FROM ({objects}) WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE \
