@@ -344,9 +344,10 @@ async fn reads_cost_no_lookup_and_writes_a_cached_one(t: TestDb) {
             .await
             .unwrap();
     }
+    // On SQLite, a lookup that has to read the schema takes six statements.
     let lookups = statements.take_all().len() - 20;
     assert!(
-        lookups as u64 <= 2 * (1 + start.elapsed().as_secs()),
+        lookups as u64 <= 6 * (1 + start.elapsed().as_secs()),
         "{lookups}"
     );
 }
