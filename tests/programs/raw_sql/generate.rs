@@ -87,7 +87,11 @@ pub fn program(backend: Backend, database: &str, seed: u64) -> Program {
         has_separated: false,
         has_versioned_comments: true,
     };
-    let setup = g.change_mode();
+    let mut setup = g.change_mode();
+    if backend.is_mysql_family() {
+        // A misspelled name would run the dynamic SQL of an earlier script, which no check sees.
+        setup += "; SET @s = 'DO 0'; PREPARE s FROM @s";
+    }
     let (mut script, mut cleanup) = (String::new(), Vec::new());
     if backend == Sqlite && g.random.random_bool(0.1) {
         script.push('\u{feff}');
