@@ -12,7 +12,7 @@ use hare_seaorm::{
     signal_after_commit,
 };
 use hare_seaorm_migration::OutboxTable;
-use hare_seaorm_tests::database::until_someone_waits_for_a_lock;
+use hare_seaorm_tests::database::{isolates_snapshots, until_someone_waits_for_a_lock};
 use hare_seaorm_tests::shop::outbox::tenants;
 use hare_seaorm_tests::shop::widget::both::{ActiveModel, Column, Entity};
 use hare_seaorm_tests::{Backend, Shop, TestDb, on_backends};
@@ -253,7 +253,12 @@ async fn an_uncommitted_event_is_no_holder_if_the_insert_failed_on_its_id(t: Tes
         until_someone_waits_for_a_lock(&t).await;
         other.rollback().await.unwrap();
     };
-    let (result, ()) = tokio::join!(enqueue(&txn, keyed("once").id(taken)), rollback);
+    let enqueueing = enqueue(&txn, keyed("once").id(taken));
+    // With snapshot isolation, the lookup of the holder takes no lock.
+    let result = match isolates_snapshots() {
+        true => enqueueing.await,
+        false => tokio::join!(enqueueing, rollback).0,
+    };
     assert!(matches!(result, Err(Error::Integrity { .. })), "{result:?}");
     txn.rollback().await.unwrap();
 }
@@ -274,6 +279,10 @@ async fn a_second_subscription_sees_the_first_of_its_transaction(t: TestDb) {
 
 #[on_backends(mariadb)]
 async fn a_pool_of_another_server_does_not_fail_a_plain_transaction(t: TestDb) {
+    // Every test pool would enable that setting, which MySQL lacks.
+    if isolates_snapshots() {
+        return;
+    }
     let other = TestDb::new(Backend::MySql).await;
     drop(Connection::new(other.db.clone()));
     let txn = t.another_pool(1).await.begin().await.unwrap();
