@@ -52,8 +52,8 @@ impl Rejection {
     }
 
     /// Allows a retry if a transaction's `sessions` or an idle connection of its `pool` show that
-    /// one is safe. Without an idle connection, it relies on whether the account `had_no_lockout` at
-    /// an earlier login. Starts no login.
+    /// one is safe. Without an idle connection, it relies on whether the account `had_no_lockout`
+    /// at an earlier login. Starts no login.
     pub(super) async fn review(
         &self,
         sessions: Result<SessionIds, DbErr>,
