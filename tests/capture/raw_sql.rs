@@ -345,9 +345,10 @@ async fn reads_cost_no_lookup_and_writes_a_cached_one(t: TestDb) {
             .unwrap();
     }
     // On SQLite, a lookup that has to read the schema takes six statements.
+    let per_lookup = if t.backend == Backend::Sqlite { 6 } else { 2 };
     let lookups = statements.take_all().len() - 20;
     assert!(
-        lookups as u64 <= 6 * (1 + start.elapsed().as_secs()),
+        lookups as u64 <= per_lookup * (1 + start.elapsed().as_secs()),
         "{lookups}"
     );
 }
