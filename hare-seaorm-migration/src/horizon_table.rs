@@ -9,6 +9,7 @@ use crate::ddl::{Goal, TableDdl};
 use crate::dialect::Dialect;
 
 const TABLE: &str = "hare_horizon";
+const INDEX: &str = "hare_horizon_time";
 
 /// Creates the table if it is missing.
 pub(crate) async fn create(manager: &SchemaManager<'_>) -> Result<(), DbErr> {
@@ -22,6 +23,20 @@ pub(crate) async fn create(manager: &SchemaManager<'_>) -> Result<(), DbErr> {
     TableDdl::new(manager, None, TABLE)
         .create(table, Vec::new())
         .await
+}
+
+/// Creates the index on the time if it is missing.
+pub(crate) async fn create_index(manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+    let mut index = Index::create();
+    index.name(INDEX).col("outbox").col("deleted_until");
+    let ddl = TableDdl::new(manager, None, TABLE);
+    ddl.create_index(index).await
+}
+
+/// Drops the index of [`create_index`].
+pub(crate) async fn drop_index(manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+    let ddl = TableDdl::new(manager, None, TABLE);
+    ddl.drop_index(INDEX, false).await
 }
 
 /// Drops `hare_horizon` unless `other_table` exists, whose migration then still needs it.

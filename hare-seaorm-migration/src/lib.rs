@@ -89,6 +89,8 @@ mod m20270107_000001_hare_add_disabling;
 mod m20270108_000001_hare_create_form;
 mod m20270109_000001_hare_close_inbox;
 mod m20270109_000002_hare_close_tables;
+mod m20270109_000003_hare_add_backfills;
+mod m20270109_000004_hare_index_horizon;
 mod outbox_table;
 mod privileges;
 #[cfg(feature = "sql")]
@@ -144,6 +146,8 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270108_000001_hare_create_form::Migration),
         Box::new(m20270109_000001_hare_close_inbox::Migration),
         Box::new(m20270109_000002_hare_close_tables::Migration),
+        Box::new(m20270109_000003_hare_add_backfills::Migration),
+        Box::new(m20270109_000004_hare_index_horizon::Migration),
     ]
 }
 

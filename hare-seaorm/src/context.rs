@@ -5,6 +5,7 @@
 //! All are stored in a task-local. A write on a pool runs in a spawned task, so it uses
 //! [`inherit_context`] to pass them on.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,6 +50,8 @@ pub(crate) struct Cause {
     pub(crate) depth: u32,
     /// How far the relay's test clock is ahead of the database.
     pub(crate) clock_offset: Duration,
+    /// The `Store` from which a relay has read the event.
+    pub(crate) store: Arc<dyn Any + Send + Sync>,
     inherited: Headers,
     has_effects: AtomicBool,
     /// The events of a batch handler's call, if it has several. `id` and `depth` are then those of
@@ -63,11 +66,13 @@ impl Cause {
         headers: &JsonText,
         names: &[String],
         clock_offset: Duration,
+        store: Arc<dyn Any + Send + Sync>,
     ) -> Self {
         Self {
             id,
             depth: cause::depth(headers),
             clock_offset,
+            store,
             inherited: ContextHeaders::inherited(headers, names).0,
             has_effects: AtomicBool::new(false),
             batch: Vec::new(),
@@ -85,6 +90,7 @@ impl Cause {
             id: deepest.id,
             depth: deepest.depth,
             clock_offset: deepest.clock_offset,
+            store: Arc::clone(&deepest.store),
             inherited: Headers::default(),
             has_effects: AtomicBool::new(false),
             batch,

@@ -155,6 +155,8 @@ async fn released_sql_steps_keep_their_numbers() {
         "24 m20270108_000001_hare_create_form",
         "25 m20270109_000001_hare_close_inbox",
         "26 m20270109_000002_hare_close_tables",
+        "27 m20270109_000003_hare_add_backfills",
+        "28 m20270109_000004_hare_index_horizon",
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);

@@ -4,15 +4,16 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use axum::{Extension, Json, extract::State, http::StatusCode};
 use hare_seaorm::feed::{PullStatus, Pulled};
 use hare_seaorm::{EntityChange, Error, LiveFeed, Start, Subscription};
 use hare_seaorm::{admin::OutboxAdmin, capture::tenant_topics};
-use sea_orm::{Set, entity::prelude::*, sea_query::OnConflict};
+use sea_orm::{ExprTrait, QueryTrait, Set, entity::prelude::*};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
-use self::tests::{Bucket, report};
+use self::tests::{Bucket, customer, report};
 use crate::tenants::invoice;
 
 #[derive(Clone)]
@@ -21,57 +22,101 @@ struct App {
     feed: LiveFeed, // `LiveFeed::new(db.clone())`, once per process
 }
 
-#[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Row {
-    status: String,
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+enum Key {
+    Customer(i32),
+    Invoice(i32),
 }
 
-fn public(invoice: &invoice::Model) -> Row {
-    let status = invoice.status.clone();
-    Row { status }
+type Entry = (Key, Option<serde_json::Value>); // `None` is a delete
+
+fn customer_entry(id: i32, row: Option<&customer::Model>) -> Entry {
+    let row = row.filter(|customer| !customer.is_deleted);
+    (Key::Customer(id), row.map(|it| json!({"name": it.name})))
+}
+
+fn invoice_entry(id: i32, row: Option<&invoice::Model>) -> Entry {
+    (Key::Invoice(id), row.map(|it| json!({"status": it.status})))
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Place {
+    position: String,
+    loaded: Option<Key>, // the last row of an unfinished load
 }
 
 #[derive(Serialize, Deserialize)]
 struct Page {
     reset: bool,
-    rows: Vec<(i32, Option<Row>)>, // `None` is a delete
-    position: String,
+    rows: Vec<Entry>,
+    next: Place,
     status: PullStatus,
 }
 
-async fn read(app: &App, tenant: Option<i32>, position: &str) -> Result<Page> {
-    let mut topics = vec!["shop.invoice.*".to_owned()];
-    let mut select = invoice::Entity::find();
-    if let Some(tenant) = tenant {
-        topics = tenant_topics::<invoice::Entity>(tenant)?;
-        select = select.filter(invoice::Column::TenantId.eq(tenant));
+async fn load(app: &App, tenant: Option<i32>, after: Key, page: &mut Page) -> Result<()> {
+    match after {
+        Key::Customer(id) => {
+            let own = tenant.map(|it| customer::Column::TenantId.eq(it));
+            let select = customer::Entity::find().apply_if(own, QueryFilter::filter);
+            let mut select = select.cursor_by(customer::Column::Id);
+            for row in select.after(id).first(1000).all(&app.db).await? {
+                page.rows.push(customer_entry(row.id, Some(&row)));
+            }
+            page.next.loaded = Some(page.rows.last().map_or(Key::Invoice(0), |it| it.0));
+        }
+        Key::Invoice(id) => {
+            let own = tenant.map(|it| invoice::Column::TenantId.eq(it));
+            let select = invoice::Entity::find().apply_if(own, QueryFilter::filter);
+            let mut select = select.cursor_by(invoice::Column::Id);
+            for row in select.after(id).first(1000).all(&app.db).await? {
+                page.rows.push(invoice_entry(row.id, Some(&row)));
+            }
+            page.next.loaded = page.rows.last().map(|it| it.0);
+        }
     }
-    let mut rows = Vec::new();
-    let (reset, position, status) = match app.feed.pull(position, topics, 1000).await? {
+    Ok(())
+}
+
+async fn read(app: &App, tenant: Option<i32>, place: Place) -> Result<Page> {
+    let mut page = Page {
+        reset: false,
+        rows: Vec::new(),
+        next: place,
+        status: PullStatus::More,
+    };
+    if let Some(after) = page.next.loaded {
+        load(app, tenant, after, &mut page).await?;
+        return Ok(page);
+    }
+    let mut topics = vec!["shop.customer.*".to_owned(), "shop.invoice.*".to_owned()];
+    if let Some(tenant) = tenant {
+        topics = tenant_topics::<customer::Entity>(tenant)?;
+        topics.extend(tenant_topics::<invoice::Entity>(tenant)?);
+    }
+    match app.feed.pull(&page.next.position, topics, 1000).await? {
         Pulled::Events {
             events,
             position,
             status,
         } => {
             for event in events {
-                let change = EntityChange::<invoice::Entity>::from_event(event)?;
-                rows.push((*change.key(), change.after().map(public)));
+                page.rows
+                    .push(if event.topic.starts_with("shop.customer.") {
+                        let change = EntityChange::<customer::Entity>::load(event, &app.db).await?;
+                        customer_entry(*change.key(), change.after())
+                    } else {
+                        let change = EntityChange::<invoice::Entity>::load(event, &app.db).await?;
+                        invoice_entry(*change.key(), change.after())
+                    });
             }
-            (false, position, status)
+            (page.next.position, page.status) = (position, status);
         }
         Pulled::Reload { position, .. } => {
-            for invoice in select.all(&app.db).await? {
-                rows.push((invoice.id, Some(public(&invoice))));
-            }
-            (true, position, PullStatus::CaughtUp)
+            let loaded = Some(Key::Customer(0)); // below all ids
+            (page.reset, page.next) = (true, Place { position, loaded });
         }
-    };
-    Ok(Page {
-        reset,
-        rows,
-        position,
-        status,
-    })
+    }
+    Ok(page)
 }
 
 #[derive(Clone)]
@@ -80,13 +125,14 @@ struct Tenant(i32);
 async fn sync(
     State(app): State<App>,
     Extension(Tenant(tenant)): Extension<Tenant>,
-    position: String,
+    place: String,
 ) -> Result<Json<Page>, StatusCode> {
-    let mut page = read(&app, Some(tenant), &position).await;
+    let place = serde_json::from_str(&place).unwrap_or_default();
+    let mut page = read(&app, Some(tenant), place).await;
     if let Err(error) = &page
         && let Some(Error::Unsupported { .. }) = error.downcast_ref()
     {
-        page = read(&app, Some(tenant), "").await; // an event no longer fits the model
+        page = read(&app, Some(tenant), Place::default()).await; // an event no longer fits
     }
     page.map(Json).map_err(|error| {
         tracing::error!("sync failed: {error:#}");
@@ -96,24 +142,25 @@ async fn sync(
 
 #[derive(Default)]
 struct Replica {
-    rows: HashMap<i32, Row>,
-    position: String,
+    rows: HashMap<Key, serde_json::Value>,
+    place: Place,
 }
 
 async fn catch_up(http: &reqwest::Client, url: &str, copy: &mut Replica) -> Result<()> {
     loop {
-        let response = http.post(url).body(copy.position.clone()).send().await?;
-        let page: Page = serde_json::from_slice(&response.error_for_status()?.bytes().await?)?;
+        let request = http.post(url).body(serde_json::to_vec(&copy.place)?);
+        let response = request.send().await?.error_for_status()?;
+        let page: Page = serde_json::from_slice(&response.bytes().await?)?;
         if page.reset {
             copy.rows.clear();
         }
-        for (id, row) in page.rows {
+        for (key, row) in page.rows {
             match row {
-                Some(row) => copy.rows.insert(id, row),
-                None => copy.rows.remove(&id),
+                Some(row) => copy.rows.insert(key, row),
+                None => copy.rows.remove(&key),
             };
         }
-        copy.position = page.position;
+        copy.place = page.next;
         if page.status != PullStatus::More {
             return Ok(());
         }
@@ -121,21 +168,26 @@ async fn catch_up(http: &reqwest::Client, url: &str, copy: &mut Replica) -> Resu
 }
 
 async fn project(copy: DatabaseConnection, change: EntityChange<invoice::Entity>) -> Result<()> {
-    let id = *change.key();
+    let (id, event) = (*change.key(), change.event());
+    let time = event.created_at.timestamp_micros();
+    let is_new = report::Column::Sequence.lte(event.sequence);
+    let is_new = is_new.or(report::Column::Time.lt(time)); // a restore reuses sequences
+    let target = report::Column::Id.eq(id).and(is_new);
     let Some(invoice) = change.after() else {
-        report::Entity::delete_by_id(id).exec(&copy).await?;
-        return Ok(());
+        let delete = report::Entity::delete_many().filter(target);
+        return Ok(delete.exec(&copy).await.map(drop)?);
     };
     let row = report::ActiveModel {
         id: Set(id),
         status: Set(invoice.status.clone()),
+        sequence: Set(event.sequence),
+        time: Set(time),
         stale: Set(false),
     };
-    let mut upsert = OnConflict::column(report::Column::Id);
-    upsert.update_columns([report::Column::Status, report::Column::Stale]);
-    let insert = report::Entity::insert(row).on_conflict(upsert);
+    let insert = report::Entity::insert(row.clone()).on_conflict_do_nothing();
     insert.exec_without_returning(&copy).await?;
-    Ok(())
+    let update = report::Entity::update_many().set(row).filter(target);
+    Ok(update.exec(&copy).await.map(drop)?)
 }
 
 fn reports(copy: DatabaseConnection) -> Subscription {
@@ -170,35 +222,32 @@ async fn rebuild(app: &App, copy: &DatabaseConnection) -> Result<()> {
 }
 
 async fn drift(app: &App, copy: &DatabaseConnection) -> Result<HashSet<i32>> {
-    let mut page = read(app, None, "").await?;
+    let mut page = read(app, None, Place::default()).await?;
     ensure!(page.reset, "try again later");
-    let source = HashSet::from_iter(page.rows);
+    page.next.loaded = None;
+    let source = invoice::Entity::find().all(&app.db).await?;
+    let source = HashSet::<_>::from_iter(source.into_iter().map(|it| (it.id, it.status)));
     wait(app).await?;
-    let mut copied = HashSet::new();
-    for report::Model { id, status, .. } in report::Entity::find().all(copy).await? {
-        copied.insert((id, Some(Row { status })));
-    }
+    let copied = report::Entity::find().all(copy).await?;
+    let copied = HashSet::from_iter(copied.into_iter().map(|it| (it.id, it.status)));
     let mut ids = HashSet::from_iter(copied.symmetric_difference(&source).map(|row| row.0));
-    loop {
-        page = read(app, None, &page.position).await?;
-        let is_complete = !page.reset && page.status != PullStatus::Waiting;
-        ensure!(is_complete, "try again later");
-        for (id, _) in &page.rows {
-            ids.remove(id);
+    while page.status != PullStatus::CaughtUp {
+        page = read(app, None, page.next).await?;
+        if page.reset || page.status == PullStatus::Waiting {
+            bail!("try again later");
         }
-        if page.status == PullStatus::CaughtUp {
-            return Ok(ids);
-        }
+        ids.retain(|&id| page.rows.iter().all(|row| row.0 != Key::Invoice(id)));
     }
+    Ok(ids)
 }
 
 async fn export(app: &App, bucket: &Bucket) -> Result<()> {
     loop {
-        let (number, position) = match bucket.last().await? {
-            Some((last, file)) => (last + 1, serde_json::from_slice::<Page>(&file)?.position),
-            None => (0, String::new()),
+        let (number, place) = match bucket.last().await? {
+            Some((last, file)) => (last + 1, serde_json::from_slice::<Page>(&file)?.next),
+            None => (0, Place::default()),
         };
-        let page = read(app, None, &position).await?;
+        let page = read(app, None, place).await?;
         bucket.create(number, serde_json::to_vec(&page)?).await?;
         if page.status != PullStatus::More {
             return Ok(());
@@ -228,16 +277,36 @@ mod tests {
             #[sea_orm(primary_key, auto_increment = false)]
             pub id: i32,
             pub status: String,
+            pub sequence: i64,
+            pub time: i64,
             pub stale: bool,
         }
 
         impl ActiveModelBehavior for ActiveModel {}
     }
 
+    pub(super) mod customer {
+        use sea_orm::entity::prelude::*;
+
+        #[sea_orm::model]
+        #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+        #[sea_orm(table_name = "sync_customer")]
+        #[hare(capture(app = "shop"))]
+        pub struct Model {
+            #[sea_orm(primary_key, auto_increment = false)]
+            pub id: i32,
+            #[hare(tenant)]
+            pub tenant_id: i32,
+            pub name: String,
+            pub is_deleted: bool,
+        }
+    }
+
     /// Returns an application with the invoices 1 and 2 of tenant 1, and 3 of tenant 10. They have
     /// no events.
     async fn shop(t: &TestDb) -> App {
         t.create_table(invoice::Entity).await;
+        t.create_table(customer::Entity).await;
         t.execute("INSERT INTO invoice VALUES (1, 1, 'open'), (2, 1, 'open'), (3, 10, 'open')")
             .await;
         let (db, feed) = (t.db.clone(), LiveFeed::new(t.db.clone()));
@@ -293,13 +362,22 @@ mod tests {
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
         let assert_converges = async |copy: &mut Replica| {
             within(catch_up(&http, &url, copy)).await.unwrap();
-            let rows = copy.rows.iter().map(|(id, row)| (*id, row.status.clone()));
-            let table = statuses(&t, "invoice WHERE tenant_id = 1").await;
-            assert_eq!(BTreeMap::from_iter(rows), table);
+            let invoices = statuses(&t, "invoice WHERE tenant_id = 1")
+                .await
+                .into_iter();
+            let invoices = invoices.map(|(id, it)| (Key::Invoice(id), json!({"status": it})));
+            let live = "(SELECT id, name AS status FROM sync_customer \
+                        WHERE tenant_id = 1 AND NOT is_deleted) AS c";
+            let customers = statuses(&t, live).await.into_iter();
+            let customers = customers.map(|(id, it)| (Key::Customer(id), json!({"name": it})));
+            assert!(copy.rows == HashMap::from_iter(invoices.chain(customers)));
         };
+        let customers = "(1, 1, 'Ada', FALSE), (2, 1, 'Bo', TRUE), (3, 10, 'Cy', FALSE)";
+        t.execute(&format!("INSERT INTO sync_customer VALUES {customers}"))
+            .await;
         let mut copy = Replica::default();
         assert_converges(&mut copy).await;
-        let first = copy.position.clone();
+        let first = serde_json::to_string(&copy.place).unwrap();
 
         update(&app, 1, "paid").await;
         update(&app, 3, "secret").await;
@@ -307,14 +385,18 @@ mod tests {
         assert_converges(&mut copy).await;
 
         // The other tenant's user sends this tenant's position.
-        for (url, rows) in [
-            (&url, json!([[1, {"status": "paid"}], [2, null]])),
-            (&other_url, json!([[3, {"status": "secret"}]])),
-        ] {
+        let changes = json!([[{"Invoice": 1}, {"status": "paid"}], [{"Invoice": 2}, null]]);
+        for (url, reset, rows) in [(&url, false, changes), (&other_url, true, json!([]))] {
             let response = http.post(url).body(first.clone()).send().await.unwrap();
             let page: serde_json::Value = response.text().await.unwrap().parse().unwrap();
-            assert_eq!(page["rows"], rows);
+            assert_eq!((&page["reset"], &page["rows"]), (&json!(reset), &rows));
         }
+
+        // A soft delete, and its reversal.
+        let flip = Expr::col(customer::Column::IsDeleted).not();
+        let flip = customer::Entity::update_many().col_expr(customer::Column::IsDeleted, flip);
+        flip.exec(&app.db).await.unwrap();
+        assert_converges(&mut copy).await;
 
         // Two pages of changes, which also follow a load that already contains them.
         insert(&app, 1, 10..1020).await;
@@ -323,8 +405,22 @@ mod tests {
         assert_converges(&mut copy).await;
         let mut late = Replica::default();
         assert_converges(&mut late).await;
-        late.position = first;
+        late.place = serde_json::from_str(&first).unwrap();
         assert_converges(&mut late).await;
+
+        // Rows change between the pages of a load.
+        let mut loading = Replica::default();
+        while !matches!(loading.place.loaded, Some(Key::Invoice(1..))) {
+            let page = read(&app, Some(1), loading.place).await.unwrap();
+            let rows = page.rows.into_iter();
+            (loading.rows).extend(rows.filter_map(|(key, row)| Some((key, row?))));
+            loading.place = page.next;
+        }
+        for id in [12, 1018] {
+            delete(&app, id).await;
+            update(&app, id + 1, "paid").await;
+        }
+        assert_converges(&mut loading).await;
 
         // An event that does not fit the model causes a reload, which drops the leftover row.
         t.execute("DELETE FROM invoice WHERE id = 11").await;
@@ -384,6 +480,27 @@ mod tests {
         running.stop().await;
     }
 
+    #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+    async fn the_read_model_ignores_an_older_event_but_not_one_after_a_restore(t: TestDb) {
+        let app = shop(&t).await;
+        t.create_table(report::Entity).await;
+        delete(&app, 1).await;
+        insert(&app, 1, [1]).await;
+        update(&app, 1, "paid").await;
+        let events = t.outbox().await;
+        let apply = async |event: &outbox::Model| {
+            let change = EntityChange::load(event.clone(), &app.db).await.unwrap();
+            project(app.db.clone(), change).await.unwrap();
+            statuses(&t, "report").await.remove(&1)
+        };
+        for event in [&events[2], &events[1], &events[0]] {
+            assert_eq!(apply(event).await.as_deref(), Some("paid"));
+        }
+        let mut restored = events[1].clone();
+        restored.created_at += Duration::from_secs(60);
+        assert_eq!(apply(&restored).await.as_deref(), Some("new"));
+    }
+
     /// What happens to an upload. The exporter sees an error, as if its process had died.
     enum Fault {
         AnswerLost,
@@ -426,13 +543,14 @@ mod tests {
         fn entries(&self) -> Vec<String> {
             let mut entries = Vec::new();
             for file in self.files.lock().unwrap().values() {
-                let mut page: Page = serde_json::from_slice(file).unwrap();
+                let page: Page = serde_json::from_slice(file).unwrap();
                 if page.reset {
                     entries.push("reset".to_owned());
-                    page.rows.sort_by_key(|row| row.0);
                 }
-                for (id, row) in page.rows {
-                    let status = row.map_or("deleted".to_owned(), |row| row.status);
+                for (key, row) in page.rows {
+                    let Key::Invoice(id) = key else { continue };
+                    let status = row.as_ref().and_then(|row| row["status"].as_str());
+                    let status = status.unwrap_or("deleted");
                     entries.push(format!("{id} {status}"));
                 }
             }

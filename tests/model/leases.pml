@@ -29,6 +29,8 @@
  *   PARTS           A delivery can be recorded while its lane continues.
  *   DEAD_FOLLOWERS  Any event of a lane can become a dead letter.
  *   NO_DOUBT        A record that fails or matches no row is not logged.
+ *   NO_REPEAT       A late send does not make the later events pending.
+ *   NO_REVOKE       It leaves the later events in flight their tokens.
  *
  * With STRICT, a logged loss is no excuse.
  */
@@ -74,6 +76,12 @@
 #ifndef NO_DOUBT
 #define NO_DOUBT 0
 #endif
+#ifndef NO_REPEAT
+#define NO_REPEAT 0
+#endif
+#ifndef NO_REVOKE
+#define NO_REVOKE 0
+#endif
 #ifndef STRICT
 #define STRICT 0
 #endif
@@ -89,6 +97,7 @@
 #define HAS(set, e) (((set) >> (e)) & 1)
 #define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2))
 #define FIRST(set) ((set) & (8 - (set)))
+#define AFTER(set) ((set) > 3 -> 0 : ((set) > 1 -> 4 : ((set) -> 6 : 0)))
 #define NUMBER(one) ((one) == 4 -> 3 : (one))
 #define HELD(e) (state[e] == PENDING && token[e] == ME)
 #define FREE(e) (state[e] == PENDING && ttl[e] == 0)
@@ -98,7 +107,7 @@
 #define CAN_FAIL ((down && FAILFAST) || (C.stalled && CUTOFF))
 
 mtype = { Idle, Lock, Ready, ByToken, Renew, Query, Lanes, Single, Recorded, Repeat, Fail, Release,
-          Done };
+          Search, Reset, Done };
 
 typedef Claim {
   mtype pc = Idle;
@@ -108,6 +117,7 @@ typedef Claim {
   byte to_publish, to_fail, to_release;
   byte renewed, settling;           /* LeaseState::events */
   byte matched, lanes, lost, until; /* The variables of check_and_record. */
+  byte sent, all_lost, later;       /* The variables of repeat_after_late_sends. */
   byte held;                        /* Ticks until Leases::are_held returns false. */
   bit is_fresh, has_lost, has_conflict, stalled
 };
@@ -136,6 +146,7 @@ inline commit(waits) {
 inline record_loss(q, set) {
   if
   :: (set) & c[q].renewed ->
+     c[q].all_lost = c[q].all_lost | ((set) & c[q].renewed);
      c[q].renewed = c[q].renewed & ~(set); c[q].settling = c[q].settling & c[q].renewed;
      c[q].has_lost = 1; logged = !STRICT; printf("%d logs hare.leases_lost\n", q)
   :: else
@@ -233,7 +244,8 @@ inline end_claim() {
   EACH(9) { if :: token[i] == ME -> token[i] = NOBODY :: else fi };
   clear_record(); C.pc = Idle; C.head = 0; C.unsent = 0; C.flying = 0;
   C.delivered = 0; C.failed = 0; C.released = 0; C.to_publish = 0; C.to_fail = 0; C.to_release = 0;
-  C.renewed = 0; C.settling = 0; C.held = 0; C.is_fresh = 0; C.has_lost = 0; C.stalled = 0
+  C.renewed = 0; C.settling = 0; C.held = 0; C.is_fresh = 0; C.has_lost = 0; C.stalled = 0;
+  C.sent = 0; C.all_lost = 0; C.later = 0
 }
 
 #define RUNNING (C.pc != Idle && C.pc != Lock)
@@ -282,6 +294,7 @@ proctype relay(byte r) provided (!logged && (LOCAL(r) || !LOCAL(1 - r))) {
   /* Settling: relay/pipeline/settle.rs */
   :: d_step { C.pc == Ready && HAS_OUTCOME && (PARTS || !IN_LANE(r)) ->
        C.to_publish = C.delivered; C.to_fail = C.failed; C.to_release = C.released;
+       C.sent = (STRICT && !NO_REPEAT -> C.delivered | C.failed : 0);
        C.settling = (C.delivered | C.failed | C.released) & C.renewed;
        C.delivered = 0; C.failed = 0; C.released = 0;
        C.pc = (C.to_publish -> ByToken : AFTER_RECORD); clear() }
@@ -328,7 +341,27 @@ proctype relay(byte r) provided (!logged && (LOCAL(r) || !LOCAL(1 - r))) {
   :: d_step { C.pc == Fail && C.to_fail && !down -> fail(PENDING); clear() }
   :: d_step { C.pc == Fail && C.to_fail && CAN_FAIL ->
        record_loss(r, (NO_DOUBT -> 0 : C.to_fail)); C.to_fail = 0; clear() }
-  :: d_step { C.pc == Fail && !C.to_fail -> C.pc = Done; clear() }
+  :: d_step { C.pc == Fail && !C.to_fail ->
+       n = C.sent & C.all_lost; C.later = AFTER(n); C.sent = 0;
+       C.pc = (C.later -> Search : Done); clear() }
+
+  /* store/subscriptions/late_sends.rs. Without STRICT, the logged loss has ended the search. */
+  :: d_step { C.pc == Search && !down ->
+       EACH(3) { n = n | ((HAS(C.later, i) && (state[i] == PUBLISHED || token[i])) << i) };
+       C.later = n; C.pc = (n -> Reset : Done); clear() }
+  :: d_step { C.pc == Reset && !down ->
+       EACH(3) {
+         if :: HAS(C.later, i) && token[i] && !NO_REVOKE -> token[i] = NOBODY; hit = 1 :: else fi;
+         if
+         :: HAS(C.later, i) && state[i] == PUBLISHED ->
+            state[i] = PENDING; hit = 1; printf("%d repeats %d\n", r, i + 1)
+         :: else
+         fi
+       };
+       commit(1); C.later = AFTER(C.later); C.pc = (C.later -> Search : Done); clear() }
+  :: d_step { (C.pc == Search || C.pc == Reset) && CAN_FAIL ->
+       C.later = 0; C.pc = Done; clear() }
+
   :: d_step { C.pc == Done ->
        C.renewed = C.renewed & ~C.settling; C.settling = 0; C.pc = Ready;
        if :: !IN_LANE(r) && !HAS_OUTCOME -> end_claim() :: else fi; clear() }

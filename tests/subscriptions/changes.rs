@@ -93,7 +93,8 @@ async fn a_handler_receives_the_models_of_its_entity(t: Notebook) {
 #[on_backends(sqlite)]
 async fn an_older_event_is_decoded_or_rejected_without_its_values(t: Notebook) {
     let decode = async |pk: Json, after: Json| {
-        EntityChange::<note::Entity>::from_event(update_event(&t, "notebook.Note", pk, after).await)
+        let event = update_event(&t, "notebook.Note", pk, after).await;
+        EntityChange::<note::Entity>::load(event, &t.db).await
     };
     let change = decode(json!(7), json!({"id": 7, "body": "old"}))
         .await

@@ -294,7 +294,7 @@ async fn a_short_retention_of_one_topic_withholds_no_event_of_another(t: TestDb)
     let bulk = admin(&t).clock(bench.clock.clone()).topics(["bulk"]);
     assert_eq!(bulk.cleanup_published(MINUTE).await.unwrap(), 1);
 
-    bench.enable(MissedEvents::Send).await;
+    bench.enable(MissedEvents::SendRetained).await;
     flush(&bench.relay).await;
     let received = taken_by_key(&bench.hook);
     assert_eq!((received[0], received.len()), (missed, 2));

@@ -56,6 +56,29 @@ async fn each_subscription_has_its_own_events_from_before_the_dispatch(t: TestDb
     assert_eq!(topics(&t, "late").await, ["", "", ""]);
 }
 
+#[on_every_backend]
+async fn flush_fails_a_test_whose_handler_panics_or_fails(t: TestDb) {
+    async fn mail(event: hare_seaorm::outbox::Model) -> Result<(), &'static str> {
+        match event.topic.as_str() {
+            "panic" => panic!("no template"),
+            "error" => Err("no address"),
+            _ => Ok(()),
+        }
+    }
+    let relay = OutboxRelay::with_subscriptions(t.db.clone());
+    let relay = relay.subscribe(Subscription::typed("mail", mail));
+    write(&t, "success", None).await;
+    assert_eq!(testing::flush(&relay).await.delivered, 1);
+    for (topic, error) in [("panic", "no template"), ("error", "no address")] {
+        write(&t, topic, None).await;
+        let panic = AssertUnwindSafe(testing::flush(&relay))
+            .catch_unwind()
+            .await;
+        let message = panic.unwrap_err().downcast::<String>().unwrap();
+        assert!(message.contains(error), "{message}");
+    }
+}
+
 #[on_backends(sqlite)]
 async fn a_subscription_whose_events_are_unknown_panics(t: TestDb) {
     let admin = OutboxAdmin::new(t.db.clone());

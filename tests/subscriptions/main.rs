@@ -9,7 +9,6 @@
 mod admin_scope;
 mod backfill;
 mod backfill_again;
-mod backup;
 mod catch_up;
 mod causes;
 mod changes;

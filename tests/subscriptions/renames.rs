@@ -5,14 +5,13 @@ use std::sync::Arc;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
+use hare_seaorm_tests::backup::Backup;
 use hare_seaorm_tests::bench::{message, write, write_and_wake, write_keys};
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, empty_relay, flush, permanent, relay_for, status_of, taken,
     taken_by_key, write_scheduled,
 };
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
-
-use super::backup::Backup;
 
 #[on_every_backend]
 async fn a_rename_keeps_the_backlog_dead_letters_and_pauses(t: TestDb) {

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{InProcessWakeup, MemoryDelivery, Subscription};
+use hare_seaorm_tests::backup::Backup;
 use hare_seaorm_tests::bench::{SECOND, message, write, write_and_wake, write_keys};
 use hare_seaorm_tests::subscriptions::{
     admin, empty_relay, flush, relay_for, relay_of, status_of, taken,
 };
 use hare_seaorm_tests::waiting::eventually;
 use hare_seaorm_tests::{TestDb, logs, on_backends, unique_name, within};
-
-use super::backup::Backup;
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_customer_never_gets_the_events_of_one_that_was_created_after_a_restore(t: TestDb) {

@@ -30,6 +30,7 @@ async fn suggestions(t: &TestDb) -> (usize, usize) {
         "mail",
         &["notebook.note.created", "notebook.note.shared"],
     );
+    let relay = relay.accept(capture::Finding::MisspelledTopic);
     flush(&relay).await;
     flush(&relay).await;
     let lines = logs::take_own("hare.topic_mismatch");

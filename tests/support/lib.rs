@@ -8,6 +8,7 @@
 )]
 
 pub mod admin;
+pub mod backup;
 pub mod bench;
 pub mod browser;
 pub mod child;

@@ -12,8 +12,12 @@ function tell(change: LoanUpdated): string {
   return `${change.after.book}: ${change.before.status}, then ${change.after.status} (${change.after.note ?? "nothing to note"})`;
 }
 
+// `JSON.parse` alone rounds integers above 2^53, so that different keys become equal.
+const exact = (_: string, value: unknown, context?: { source: string }) =>
+  Number.isInteger(value) && !Number.isSafeInteger(value) ? context!.source : value;
+
 for (const line of readFileSync(process.argv[2], "utf8").trim().split("\n")) {
-  const { topic, payload } = JSON.parse(line);
+  const { topic, payload } = JSON.parse(line, exact);
   if (topic === "library.loan.updated") {
     console.log(tell(payload));
   }

@@ -6,6 +6,10 @@ const tabs = new BroadcastChannel("tickets");
 let events;
 let status;
 
+// `JSON.parse` alone rounds integers above 2^53, so that different keys become equal.
+const exact = (_, value, context) =>
+  Number.isInteger(value) && !Number.isSafeInteger(value) ? context.source : value;
+
 function setStatus(next) {
   status = next;
   tabs.postMessage({ status });
@@ -19,7 +23,7 @@ function connect() {
   events.addEventListener("position", () => tabs.postMessage({ reload: true }), { once: true });
   events.addEventListener("position", () => setStatus("Live"));
   events.addEventListener("reload", () => tabs.postMessage({ reload: true }));
-  events.onmessage = (event) => tabs.postMessage({ change: JSON.parse(event.data) });
+  events.onmessage = (event) => tabs.postMessage({ change: JSON.parse(event.data, exact) });
   events.onerror = () => {
     const isClosed = events.readyState === EventSource.CLOSED;
     setStatus(isClosed ? "Disconnected: reload the page" : "Reconnecting");

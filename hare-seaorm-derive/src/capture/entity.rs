@@ -47,6 +47,8 @@ pub(super) struct CheckedEntity<'a> {
 pub(super) struct ResolvedApp {
     /// An expression of type `&'static str`.
     pub(super) expression: TokenStream,
+    /// A `bool` expression that is true if the app is the name of the package.
+    pub(super) is_package_name: TokenStream,
     /// The `Cargo.toml` that was searched for a default, or `None` if no manifest was read.
     pub(super) manifest_path: Option<PathBuf>,
 }

@@ -143,6 +143,7 @@ fn resolve_app(attributes: &StructAttributes, errors: &mut Accumulator) -> Resol
     if let Some(app) = &attributes.app {
         return ResolvedApp {
             expression: quote!(#app),
+            is_package_name: quote!(false),
             manifest_path: None,
         };
     }
@@ -171,8 +172,14 @@ fn resolve_app(attributes: &StructAttributes, errors: &mut Accumulator) -> Resol
             quote!("")
         }
     };
+    let is_package_name = match (package.app_in_manifest(), &attributes.profile) {
+        (Some(_), _) => quote!(false),
+        (None, Some(profile)) => quote!(<#profile as #private::CaptureProfile>::APP.is_none()),
+        (None, None) => quote!(true),
+    };
     ResolvedApp {
         expression,
+        is_package_name,
         manifest_path: package.manifest.map(|manifest| manifest.path),
     }
 }

@@ -62,7 +62,7 @@ impl Package {
     }
 
     /// Returns the value of `app` under `[package.metadata.hare]`, if there is one.
-    fn app_in_manifest(&self) -> Option<toml::Value> {
+    pub(super) fn app_in_manifest(&self) -> Option<toml::Value> {
         let text = &self.manifest.as_ref()?.text;
         // Ignore a manifest that does not parse, because Cargo reports it.
         let manifest = text.parse::<toml::Table>().ok()?;

@@ -19,6 +19,8 @@ const DELIVERIES: &str = "hare_delivery";
 const PENDING_COPY: &str = "pending_copy";
 const DISABLING_TIMES: [&str; 3] = ["disabled_at", "missed_since", "discard_before"];
 const DISABLING_TEXTS: [&str; 2] = ["disabled_reason", "recent_attempts"];
+const BACKFILLS: &str = "backfills";
+const HAS_GAP: &str = "has_gap";
 
 impl OutboxTable {
     /// Creates `hare_subscription` and `hare_delivery` in this outbox's schema, if they are
@@ -113,6 +115,23 @@ impl OutboxTable {
             ddl.drop_column(name).await?;
         }
         Ok(())
+    }
+
+    /// Adds the nullable columns `backfills` and `has_gap` to `hare_subscription`, if they are
+    /// missing.
+    pub(crate) async fn add_backfills(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let backfills = Dialect::detect(manager).await?.text_column(BACKFILLS);
+        let ddl = self.sibling(manager, SUBSCRIPTIONS);
+        ddl.add_column(BACKFILLS, backfills).await?;
+        let has_gap = ColumnDef::new(HAS_GAP).boolean().take();
+        ddl.add_column(HAS_GAP, has_gap).await
+    }
+
+    /// Drops the columns of [`add_backfills`](Self::add_backfills).
+    pub(crate) async fn drop_backfills(&self, manager: &SchemaManager<'_>) -> Result<(), DbErr> {
+        let ddl = self.sibling(manager, SUBSCRIPTIONS);
+        ddl.drop_column(BACKFILLS).await?;
+        ddl.drop_column(HAS_GAP).await
     }
 
     /// Drops the tables of [`create_subscription_tables`](Self::create_subscription_tables), with

@@ -15,14 +15,16 @@ use crate::m20261222_000004_hare_create_attempt::Migration as CreateAttempt;
 use crate::m20261226_000001_hare_create_horizon::Migration as CreateHorizon;
 use crate::m20261227_000001_hare_create_rate_limit::Migration as CreateRateLimit;
 use crate::m20270108_000001_hare_create_form::Migration as CreateForm;
+use crate::m20270109_000004_hare_index_horizon::Migration as IndexHorizon;
 use crate::privileges::KEEP_NOTHING;
 use crate::utf8mb4;
 
 /// The side tables that the library names without a schema, whichever schema the outbox is in.
-const SHARED_TABLES: [(&str, &dyn MigrationTrait); 5] = [
+const SHARED_TABLES: [(&str, &dyn MigrationTrait); 6] = [
     ("hare_operation", &CreateOperation),
     ("hare_attempt", &CreateAttempt),
     ("hare_horizon", &CreateHorizon),
+    ("hare_horizon", &IndexHorizon),
     ("hare_rate_limit", &CreateRateLimit),
     ("hare_form", &CreateForm),
 ];
@@ -131,6 +133,7 @@ impl OutboxTable {
         subscriptions.create_subscription_tables(manager).await?;
         subscriptions.add_pending_copy(manager).await?;
         subscriptions.add_disabling(manager).await?;
+        subscriptions.add_backfills(manager).await?;
 
         let schedule = self.side_table(SCHEDULE);
         schedule.create_schedule_table(manager).await?;

@@ -59,6 +59,8 @@ impl OutboxAdmin {
     /// Ends the unfinished backfill of a subscription. Returns `false` if it has none.
     ///
     /// The snapshots that are already written are still delivered.
+    /// [`wait_until_handled`](Self::wait_until_handled) reports the cancellation until you request
+    /// another backfill, or [dismiss](Self::dismiss_backfill) this one.
     ///
     /// # Errors
     /// Returns [`Error::Config`] if the subscription does not exist, and [`Error::Database`] or
@@ -69,6 +71,20 @@ impl OutboxAdmin {
     pub async fn cancel_backfill(&self, name: &str) -> Result<bool, Error> {
         let description = format!("Cancelled the backfill of the subscription {name}");
         let change = Change::CancelBackfill(name.to_owned());
+        self.change_start(name, change, description).await
+    }
+
+    /// Accepts that a subscription lacks the rest of its [cancelled](Self::cancel_backfill)
+    /// backfill, so that it can count as handled again. Returns `false` if it has none.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`cancel_backfill`](Self::cancel_backfill).
+    ///
+    /// # Cancel safety
+    /// If cancelled, the backfill may be dismissed without an audit log entry.
+    pub async fn dismiss_backfill(&self, name: &str) -> Result<bool, Error> {
+        let description = format!("Dismissed the cancelled backfill of the subscription {name}");
+        let change = Change::DismissBackfill(name.to_owned());
         self.change_start(name, change, description).await
     }
 }

@@ -111,13 +111,16 @@ impl InTransaction<'_> {
     /// It gets the events of the transaction and of later commits, and the scheduled events that
     /// are not due yet.
     ///
-    /// With [`MissedEvents::Send`], a relay first queues the retained events of its topics that it
-    /// has not received, from the oldest that was undelivered when it was disabled. Each starts
-    /// again at its first attempt. As in a [catch-up](OutboxAdmin::catch_up_subscription), that
-    /// includes deleted dead letters, and leaves out erased and outdated events.
+    /// With [`MissedEvents::Send`], a relay first queues the events of its topics that it has not
+    /// received, from the oldest that was undelivered when it was disabled. Each starts again at
+    /// its first attempt. That includes deleted dead letters. It leaves out erased events, and dead
+    /// letters that a later event of their key has overtaken. No cleanup deletes published events
+    /// until they are queued.
     ///
     /// # Errors
-    /// Also returns [`Error::Config`] if the subscription does not exist.
+    /// Also returns [`Error::Config`] if the subscription does not exist. With
+    /// [`MissedEvents::Send`], it returns [`Error::Unsupported`] if a missed event is past its
+    /// retention. To send the others, pass [`MissedEvents::SendRetained`].
     #[doc(alias = "recover", alias = "reactivate")]
     pub async fn enable_subscription(
         self,

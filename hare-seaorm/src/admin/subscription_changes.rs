@@ -78,7 +78,8 @@ impl OutboxAdmin {
     /// [`InTransaction::enable_subscription`]: super::InTransaction::enable_subscription
     ///
     /// # Errors
-    /// Returns [`Error::Config`] if the subscription does not exist, and [`Error::Database`] or
+    /// Returns [`Error::Config`] if the subscription does not exist, [`Error::Unsupported`] if
+    /// [`MissedEvents::Send`] cannot send all missed events, and [`Error::Database`] or
     /// [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
@@ -89,10 +90,11 @@ impl OutboxAdmin {
         missed: MissedEvents,
     ) -> Result<bool, Error> {
         let with = match missed {
-            MissedEvents::Send => "with",
-            MissedEvents::Skip => "without",
+            MissedEvents::Send => "with its",
+            MissedEvents::SendRetained => "with its retained",
+            MissedEvents::Skip => "without its",
         };
-        let description = format!("Enabled the subscription {name}, {with} its missed events");
+        let description = format!("Enabled the subscription {name}, {with} missed events");
         let change = Change::Enable(name.to_owned(), missed);
         self.change_start(name, change, description).await
     }

@@ -41,6 +41,10 @@ pub enum WaitOutcome {
     /// The last attempt at the subscription's backfill, or at copying its earlier events, has
     /// failed. The relay logs the cause as `hare.subscription_start_failed`, and retries.
     StartFailed,
+    /// The subscription has handled its events, but lacks the rest of a
+    /// [cancelled backfill](OutboxAdmin::cancel_backfill). That is reported until you request
+    /// another backfill, or [dismiss](OutboxAdmin::dismiss_backfill) this one.
+    BackfillCancelled,
 }
 
 impl WaitOutcome {
@@ -76,7 +80,7 @@ impl OutboxAdmin {
     ///   it waits for that too. After a backfill or another change to the subscription, it also
     ///   waits for the events that have committed in the meantime.
     /// - It reports a dead letter of any age, even one that no longer blocks its ordering key. A
-    ///   deleted dead letter, a cancelled event and a cancelled backfill count as handled.
+    ///   deleted dead letter and a cancelled event count as handled.
     /// - It does not wait for open transactions, or for scheduled events that are not due at the
     ///   call. It does wait for an event that one of those blocks, and can then time out.
     ///
@@ -150,12 +154,15 @@ impl OutboxAdmin {
                         return Ok(WaitOutcome::Paused);
                     }
                     checked_pauses = pauses;
-                } else if stored.is_started && stored.is_claimable() && !is_held {
+                } else if stored.has_initial_events() && stored.is_claimable() && !is_held {
                     let policies = store.policies().await?;
                     for table in [Table::Outbox, Table::Delivery, Table::Operation] {
                         policies.require_all_rows(table)?;
                     }
-                    return Ok(WaitOutcome::Handled);
+                    return Ok(match stored.backfills.is_cancelled {
+                        true => WaitOutcome::BackfillCancelled,
+                        false => WaitOutcome::Handled,
+                    });
                 }
                 if !polls {
                     return Ok(WaitOutcome::TimedOut);

@@ -1,8 +1,8 @@
 //! Compares the entities with stored events and subscriptions, to find unfinished renames and
 //! misspelled topics. Relays and `hare-outbox check` share the latter with the startup check.
 //!
-//! Neither is a problem. Only a running relay can finish a rename, and a topic that looks
-//! misspelled may be that of a custom event which has not been written recently.
+//! Both are warnings. Only a running relay can finish a rename, and a stored subscription may belong
+//! to a customer or another service. [`missed_topics`](super::missed_topics) has the problems.
 
 use std::iter::zip;
 
@@ -32,7 +32,7 @@ use crate::store::check::survey::Survey;
 type Rename = (&'static AnyEntity, &'static str);
 
 /// The entities that write their events to one outbox.
-pub(crate) struct Writers(Vec<&'static AnyEntity>);
+pub(crate) struct Writers(pub(super) Vec<&'static AnyEntity>);
 
 impl Writers {
     /// Selects them among all entities of this process.
@@ -134,17 +134,30 @@ impl Writers {
     ) -> Vec<String> {
         let mut mistakes = known.misspellings(&stored.topics);
         mistakes.extend(self.missing_tenant(&stored.topics));
-        let patterns = stored.patterns();
+        mistakes.extend(self.former_topics(&stored.topics));
+        mistakes
+            .iter()
+            .map(|mistake| with_catch_up(stored, mistake))
+            .collect()
+    }
+
+    /// Returns a message for each entity whose topics `patterns` have only under a former label.
+    pub(super) fn former_topics(&self, patterns: &[TopicPattern]) -> Vec<String> {
+        let has = |topic: &str| patterns.iter().any(|pattern| pattern.matches(topic));
+        let (texts, mut mistakes) = (
+            patterns.iter().map(ToString::to_string).collect_vec(),
+            Vec::new(),
+        );
         for (entity, label) in self.renames() {
             let topics = |label, tenant| {
                 topics_for_label(entity, label, tenant)
                     .into_iter()
                     .flatten()
             };
-            let tenants = patterns.iter().filter_map(|it| tenant_in(entity, it));
+            let tenants = texts.iter().filter_map(|it| tenant_in(entity, it));
             let missed = (tenants.chain([NO_TENANT]).unique())
                 .flat_map(|tenant| zip(topics(label, tenant), topics(&entity.label, tenant)))
-                .filter(|(former, current)| stored.matches(former) && !stored.matches(current))
+                .filter(|(former, current)| has(former) && !has(current))
                 .map(|(_, current)| current)
                 .dedup()
                 .collect_vec();
@@ -156,9 +169,6 @@ impl Writers {
             }
         }
         mistakes
-            .iter()
-            .map(|mistake| with_catch_up(stored, mistake))
-            .collect()
     }
 
     /// Returns the ordering keys that renames have changed.

@@ -66,6 +66,12 @@ pub enum Finding {
     /// An installed [capture trigger](crate::capture::triggers) emits a field that the entity of
     /// this process omits, such as a newly `sensitive` one.
     ExposedField,
+    /// A subscription that the relay declares has a topic that resembles an entity's, and that no
+    /// event has had. Or it has an entity's topics only under a former label.
+    MisspelledTopic,
+    /// A subscription of the relay has the topics of an entity under another `app`, and the entity
+    /// takes its `app` from its Cargo package. It has probably moved to another package.
+    ChangedApp,
 }
 
 impl Finding {

@@ -12,6 +12,7 @@ mod checker;
 pub(crate) mod deploys;
 mod entities;
 mod finding;
+pub(crate) mod missed_topics;
 mod outbox;
 mod public_roles;
 mod report;

@@ -5,8 +5,9 @@
 
 use std::collections::HashSet;
 use std::iter::zip;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::batch::DeliveryResult;
@@ -18,7 +19,7 @@ use crate::outbox::OutboxEvent;
 /// A call of a batch handler, whose argument is being collected.
 pub(crate) trait BatchCall<M>: Send {
     /// Decodes `event` and adds it to the argument. Returns `false` if the handler skips it.
-    fn add(&mut self, event: &M) -> Result<bool, DeliveryError>;
+    fn add<'a>(&'a mut self, event: &'a M) -> BoxFuture<'a, Result<bool, DeliveryError>>;
 
     /// Calls the handler.
     fn start(self: Box<Self>) -> BoxFuture<'static, DeliveryResult>;
@@ -43,7 +44,8 @@ pub(crate) async fn deliver_in_one_call<M: OutboxEvent>(
             Err(DeliveryError::not_started())
         } else {
             // Decoding runs the application's `upcast` and `Deserialize`.
-            catch_unwind(AssertUnwindSafe(|| call.add(event)))
+            let adding = with_cause(limits.cause(event), call.add(event));
+            (AssertUnwindSafe(adding).catch_unwind().await)
                 .unwrap_or_else(|panic| Err(DeliveryError::failed(panic_text(&*panic))))
         };
         match is_added {

@@ -79,8 +79,11 @@ pub struct RecentError {
 /// events that it has missed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MissedEvents {
-    /// It first gets those that the outbox still holds, in order per key.
+    /// It first gets all of them, in order per key. The call fails if some are past their
+    /// retention.
     Send,
+    /// Like [`Send`](Self::Send), but leaves out those that are past their retention.
+    SendRetained,
     /// It gets only new events, and the scheduled ones that are not due yet.
     Skip,
 }
@@ -123,11 +126,6 @@ impl RecentAttempts {
             enabled_at: now,
             ..Self::default()
         }
-    }
-
-    /// Returns the latest time at which a relay may have delivered an event.
-    pub(crate) fn may_have_succeeded_until(&self) -> Option<DateTimeUtc> {
-        self.last_success_at.map(|at| at + MAX_SUCCESS_INTERVAL)
     }
 
     /// Adds `report`, and returns why the subscription must be disabled. Adding a report again has

@@ -2,6 +2,7 @@
 //!
 //! The SQL that writes and queries events is in [`store`](crate::store).
 
+pub(crate) mod backfills;
 pub(crate) mod backlog;
 pub(crate) mod cause;
 mod columns;

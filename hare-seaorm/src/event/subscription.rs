@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sea_orm::prelude::DateTimeUtc;
 use serde::Serialize;
 
+use super::backfills::Backfills;
 use super::disabling::{Disabled, RecentAttempts};
 use super::serialize;
 use super::topics::{
@@ -34,9 +35,9 @@ pub(crate) const STILL_STARTING: &str = "it is still getting its initial events:
 
 /// Selects the first events of a new [subscription](crate::Subscription).
 ///
-/// It applies once, when the subscription is stored in the database. Changing it later has no
-/// effect. To run a backfill later, call
-/// [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
+/// It applies when the subscription is stored in the database. [`Backfill`](Self::Backfill) also
+/// applies to a stored one, once for each entity that it has not covered yet. To repeat a backfill,
+/// call [`backfill_subscription`](crate::admin::OutboxAdmin::backfill_subscription).
 #[doc(alias = "offset reset", alias = "initial position")]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -145,10 +146,13 @@ pub(crate) struct StoredSubscription {
     pub(crate) disabled: Option<Disabled>,
     /// The time from which it has missed events, while it is disabled and until it has got them.
     pub(crate) missed_since: Option<DateTimeUtc>,
+    pub(crate) backfills: Backfills,
     /// A random number that changes with any of the fields above, and with a catch-up.
     pub(crate) revision: i64,
     pub(crate) created_at: DateTimeUtc,
     pub(crate) recent: RecentAttempts,
+    /// Whether an event that it has missed since it was last disabled is past its retention.
+    pub(crate) has_gap: bool,
 }
 
 impl StoredSubscription {
@@ -206,7 +210,12 @@ impl StoredSubscription {
 
     /// Returns whether it has its retained events or its backfill, and its scheduled events.
     pub(crate) fn has_initial_events(&self) -> bool {
-        self.is_started && self.pending_copy.is_none()
+        self.is_started && self.pending_copy.is_none() && self.backfills.pending.is_empty()
+    }
+
+    /// Returns whether a deploy has requested a backfill that can begin now.
+    pub(crate) fn awaits_backfill(&self) -> bool {
+        self.is_started && self.is_claimable() && !self.backfills.pending.is_empty()
     }
 
     /// Returns whether a relay is still to run or finish its backfill.

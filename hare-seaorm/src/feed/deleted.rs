@@ -53,39 +53,37 @@ fn is_clear_of(event: &NumberedEvent, horizon: DateTimeUtc) -> bool {
     time_before_later_events(event) > Some(horizon)
 }
 
-/// Returns the horizon of `topics` if it is later than `since`, so that an unread event may have
-/// been deleted. Call it after reading the events.
-pub(super) async fn horizon_after(
-    store: &Store,
-    topics: &TopicFilter,
-    since: Option<DateTimeUtc>,
-) -> Result<Option<DateTimeUtc>, Error> {
-    let horizon = store.horizon_of_topics(topics).await?;
-    Ok(horizon.filter(|_| horizon > since))
+/// Whether a reader has missed a deleted event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Loss {
+    None,
+    /// A gap that is still open may be that of a deleted event.
+    Undecided,
+    Likely,
 }
 
-/// Returns true if a pull from `before` to `after` may have skipped a deleted event of `topics`.
-/// `end` is the newest sequence of the outbox, if the pull has caught up with it.
+/// Determines whether a pull from `before` to `after` has missed a deleted event of `topics`. `end`
+/// is the newest sequence of the outbox, if the pull has caught up with it.
 ///
 /// If the horizon is close to the position, only a missing sequence counts as a loss. Otherwise,
 /// every reader of an idle outbox would reload when the last events expire.
-pub(super) async fn has_skipped_deleted(
+pub(super) async fn find_loss(
     store: &Store,
     topics: &TopicFilter,
     before: &Progress,
     after: &mut Progress,
     end: Option<i64>,
-) -> Result<bool, Error> {
-    let Some(horizon) = horizon_after(store, topics, before.horizon).await? else {
-        return Ok(false);
+) -> Result<Loss, Error> {
+    let Some(horizon) = store.horizon_after(topics, before.horizon).await? else {
+        return Ok(Loss::None);
     };
-    if let Some(end) = end {
-        // The deletion of the newest events leaves no gap that the pull could pass.
-        let is_newer = horizon - after.passed_until.unwrap_or_default() > ROUNDING;
-        let allocated = before.committed.max(after.unread.head());
-        if is_newer || !after.unread.through(allocated).after(end).is_empty() {
-            return Ok(true);
-        }
+    // Such an event need not leave a gap. It can be the newest, or have a reused sequence.
+    let is_newer = horizon - before.passed_until.unwrap_or_default() > ROUNDING;
+    let allocated = after
+        .unread
+        .through(before.committed.max(after.unread.head()));
+    if is_newer || end.is_some_and(|end| !allocated.after(end).is_empty()) {
+        return Ok(Loss::Likely);
     }
     let passed = before.unread.without(&after.unread);
     let scan = Scan::new(passed.ranges(), Columns::Keys, MAX_CHECKED_EVENTS);
@@ -93,7 +91,11 @@ pub(super) async fn has_skipped_deleted(
     let clear = rows.iter().find(|row| is_clear_of(&row.key, horizon));
     let doubtful = passed.through(clear.map_or(i64::MAX, |row| row.key.sequence));
     if !doubtful.without(&Sequences::of_rows(&rows)).is_empty() {
-        return Ok(true);
+        return Ok(Loss::Likely);
+    }
+    // A late commit is older than the events that the reader has passed.
+    if !after.unread.through(before.unread.head()).is_empty() {
+        return Ok(Loss::Undecided);
     }
     // Move the position past this horizon, so that a later rollback does not look like a loss.
     if end.is_some() && after.unread.ranges().len() == 1 {
@@ -103,7 +105,7 @@ pub(super) async fn has_skipped_deleted(
             after.horizon = after.horizon.max(next);
         }
     }
-    Ok(false)
+    Ok(Loss::None)
 }
 
 /// Returns whether an event of `topics` that was created after `time` may have been deleted.

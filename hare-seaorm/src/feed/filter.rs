@@ -1,6 +1,10 @@
 //! Selects the events of one listener.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use itertools::Itertools;
+use sha2::{Digest, Sha256};
 
 use super::item::{FeedEvent, FeedItem};
 use super::missed::MissedReason;
@@ -92,6 +96,13 @@ impl Filter {
             patterns,
             labels,
         }
+    }
+
+    /// Returns a number that identifies the patterns in every version, whatever their order.
+    pub(super) fn digest(&self) -> i64 {
+        let texts = BTreeSet::from_iter(self.patterns.iter().map(ToString::to_string));
+        let hash = Sha256::digest(texts.iter().join("\0"));
+        (hash.iter().take(6)).fold(0, |digest, &byte| digest << 8 | i64::from(byte))
     }
 
     /// Returns the item that the listener receives for `candidate`, if any.

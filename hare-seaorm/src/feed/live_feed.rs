@@ -151,9 +151,9 @@ impl<E: OutboxEntity> LiveFeed<E> {
     /// reader, and no background task runs. Successive pulls return each event once, including
     /// [late commits](crate::feed#late-commits), and the changes of a row in order.
     ///
-    /// A reader starts with the empty position, and gets [`Pulled::Reload`]. A position is valid
-    /// only for the topics with which it was pulled. It is not signed, so derive the topics from
-    /// the user's permissions. They are [patterns](ListenerBuilder::topics), and `*` selects all.
+    /// A reader starts with the empty position, and gets [`Pulled::Reload`]. So does a reader whose
+    /// topics have changed. A position is not signed, so derive the topics from the user's
+    /// permissions. They are [patterns](ListenerBuilder::topics), and `*` selects all.
     ///
     /// `limit` is between 1 and 10,000. A page also ends after about 8 MiB of payloads, or after a
     /// long search for a rare topic. Two pulls from one position can return different pages.

@@ -28,6 +28,8 @@ pub enum MissedReason {
     Erased,
     /// The position passed to [`pull`](super::LiveFeed::pull) is empty, so this is the first load.
     NoPosition,
+    /// The position passed to [`pull`](super::LiveFeed::pull) belongs to other topics.
+    TopicsChanged,
 }
 
 impl fmt::Display for MissedReason {
@@ -42,6 +44,7 @@ impl fmt::Display for MissedReason {
             Self::Interrupted => "the feed was interrupted",
             Self::Erased => "an event was erased before it was read",
             Self::NoPosition => "the reader has no position yet",
+            Self::TopicsChanged => "the position belongs to other topics",
         })
     }
 }

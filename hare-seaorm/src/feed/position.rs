@@ -11,13 +11,17 @@
 //! 3. The first unread sequence.
 //! 4. For each gap, its length and then the distance to the next unread sequence.
 //!
+//! A pull puts a [`Selection`] in front: the format `5`, the digest of its topics, and the sequence,
+//! the end of the id and the time of its anchor.
+//!
 //! Clients keep positions across deployments, so later versions must accept this text. Version
-//! 0.1.11 wrote the formats 1 to 3.
+//! 0.1.11 wrote the formats 1 to 3, and the pulls of 0.2.0 wrote no selection.
 
 use std::fmt;
 use std::sync::Arc;
 
 use chrono::TimeDelta;
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 
 use super::sequences::Sequences;
@@ -116,6 +120,40 @@ fn id_suffix(event: &NumberedEvent) -> u32 {
     u32::from_be_bytes([a, b, c, d])
 }
 
+/// The part of a pull's position that depends on its topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Selection {
+    /// Identifies the topics.
+    pub(super) digest: i64,
+    /// The latest event of the topics that the reader has received or loaded. Only the retention of
+    /// these topics explains its absence. If it was deleted before the load, only its time is set.
+    pub(super) anchor: Anchor,
+}
+
+impl Selection {
+    /// Parses the start of a position's text, and also returns the rest.
+    pub(super) fn split(text: &str) -> Option<(Self, &str)> {
+        let parts = text.trim().strip_prefix("5.")?.splitn(5, '.');
+        let [digest, sequence, id_suffix, time, rest] = parts.collect_array()?;
+        let created_at = DateTimeUtc::from_timestamp_micros(parse_number(time)?)?;
+        let anchor = Anchor {
+            sequence: parse_number(sequence)?,
+            id_suffix: parse_number(id_suffix)?.try_into().ok()?,
+            created_at: (created_at > DateTimeUtc::UNIX_EPOCH).then_some(created_at),
+        };
+        let digest = parse_number(digest)?;
+        Some((Self { digest, anchor }, rest))
+    }
+
+    /// Returns the text of `position` with this selection.
+    pub(super) fn text(&self, position: &Position) -> String {
+        let Self { digest, anchor } = self;
+        let time = (anchor.created_at).map_or(0, |time| time.timestamp_micros().max(0));
+        let (sequence, id_suffix) = (anchor.sequence, anchor.id_suffix);
+        format!("5.{digest:x}.{sequence:x}.{id_suffix:x}.{time:x}.{position}")
+    }
+}
+
 /// A point from which a reader can resume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Position {
@@ -133,6 +171,7 @@ impl Position {
     /// Parses the text of a position, which is untrusted. Returns `None` if it is malformed.
     pub(super) fn parse(text: &str) -> Option<Self> {
         const MAX_NUMBERS: usize = 3 + 2 * MAX_GAPS;
+        let text = Selection::split(text).map_or(text, |(_, rest)| rest);
         let (format, mut text) = text.trim().split_once('.')?;
         let count = match format {
             "1" | "2" => 0,
@@ -288,7 +327,18 @@ mod tests {
         position.anchor.created_at = DateTimeUtc::from_timestamp_micros(256);
         position.progress.committed = 33;
         assert_eq!(position.to_string(), "4.ff.101.100.21.20.1234abcd.10.3.e");
-        assert_eq!(Position::parse(&position.to_string()), Some(position));
+        assert_eq!(
+            Position::parse(&position.to_string()),
+            Some(position.clone())
+        );
+        let selection = Selection {
+            digest: 10,
+            anchor: position.anchor,
+        };
+        let text = selection.text(&position);
+        assert_eq!(text, format!("5.a.20.1234abcd.100.{position}"));
+        assert_eq!(Selection::split(&text).unwrap().0, selection);
+        assert_eq!(Position::parse(&text), Some(position));
     }
 
     #[test]

@@ -7,14 +7,14 @@
 use serde::{Deserialize, Serialize};
 
 use super::cursor::Cursor;
-use super::deleted::{has_skipped_deleted, horizon_after, next_horizon, unread_since};
+use super::deleted::{Loss, find_loss, next_horizon, unread_since};
 use super::filter::{Candidate, Filter};
 use super::missed::MissedReason;
 use super::paging::{MAX_PAGE_BYTES, Pager};
-use super::position::{MAX_GAPS, Position};
+use super::position::{Anchor, MAX_GAPS, Position, Selection};
 use super::sequences::Sequences;
 use super::settled::Settled;
-use super::validity::validate;
+use super::validity::{has_survived, validate};
 use super::writers::GRACE;
 use crate::error::Error;
 use crate::outbox::{self, OutboxEvent};
@@ -59,7 +59,8 @@ pub enum Pulled<M = outbox::Model> {
 pub enum PullStatus {
     /// More events may be available. Pull again at once.
     More,
-    /// Further events are blocked until an open transaction has ended. Pull again after a delay.
+    /// Further events, or a reload, may be blocked until an open transaction has ended. Pull again
+    /// after a delay.
     Waiting,
     /// The reader has all events that committed before the call.
     CaughtUp,
@@ -77,8 +78,12 @@ impl Pull<'_> {
     pub(super) async fn run<M: OutboxEvent>(mut self, text: &str) -> Result<Pulled<M>, Error> {
         let store = self.store;
         self.settled.check_server(store).await?;
+        let digest = self.filter.digest();
+        let anchor = Anchor::NONE;
+        let selection = Selection::split(text).map_or(Selection { digest, anchor }, |it| it.0);
         let reason = match Position::parse(text) {
-            Some(position) => match self.page(position).await? {
+            Some(_) if selection.digest != digest => MissedReason::TopicsChanged,
+            Some(position) => match self.page(position, selection).await? {
                 Ok(page) => return Ok(page),
                 Err(reason) => reason,
             },
@@ -86,8 +91,8 @@ impl Pull<'_> {
             None => MissedReason::UnknownPosition,
         };
         Ok(match self.position_for_load().await? {
-            Some(position) => Pulled::Reload {
-                position: position.to_string(),
+            Some((position, anchor)) => Pulled::Reload {
+                position: Selection { digest, anchor }.text(&position),
                 reason,
             },
             None => Pulled::Events {
@@ -98,10 +103,11 @@ impl Pull<'_> {
         })
     }
 
-    /// Returns the position after all committed events, unless a transaction is untracked.
-    async fn position_for_load(&mut self) -> Result<Option<Position>, Error> {
-        let store = self.store;
-        let horizon = horizon_after(store, &self.filter.topics, None).await?;
+    /// Returns the position after all committed events and the anchor of its selection, unless a
+    /// transaction is untracked.
+    async fn position_for_load(&mut self) -> Result<Option<(Position, Anchor)>, Error> {
+        let (store, topics) = (self.store, &self.filter.topics);
+        let horizon = store.horizon_of_topics(topics).await?;
         if let Some(horizon) = horizon
             && is_ahead(horizon, store.current_time().await?)
         {
@@ -129,13 +135,19 @@ impl Pull<'_> {
         progress.horizon = next_horizon(store, progress).await?;
         progress.horizon = unread_since(store, progress).await?;
         progress.passed_until = progress.passed_until.max(horizon);
-        Ok((progress.unread.ranges().len() <= MAX_GAPS + 1).then_some(position))
+        let last = store.last_of_topics(topics, progress.unread.head()).await?;
+        let mut anchor = Anchor::NONE;
+        anchor.created_at = horizon;
+        let anchor =
+            (last.iter().filter(|it| it.created_at > horizon)).fold(anchor, Anchor::or_later);
+        Ok((progress.unread.ranges().len() <= MAX_GAPS + 1).then_some((position, anchor)))
     }
 
     /// Returns the page after `position`, or the reason for a reload.
     async fn page<M: OutboxEvent>(
         &mut self,
         position: Position,
+        mut selection: Selection,
     ) -> Result<Result<Pulled<M>, MissedReason>, Error> {
         let store = self.store;
         let newest = store.newest_committed().await?;
@@ -145,6 +157,9 @@ impl Pull<'_> {
             Ok(position) => position,
             Err(reason) => return Ok(Err(reason)),
         };
+        if !has_survived(store, selection.anchor, &self.filter.topics).await? {
+            return Ok(Err(MissedReason::UnknownPosition));
+        }
         if !is_dated {
             position.progress.horizon = unread_since(store, &position.progress).await?;
         }
@@ -152,7 +167,8 @@ impl Pull<'_> {
         let (mut events, mut status) = (Vec::new(), PullStatus::CaughtUp);
         if !before.unread.through(head).is_empty() {
             self.settled.refresh(store, newest).await?;
-            status = match self.read(&mut position, head, &mut events).await? {
+            let anchor = &mut selection.anchor;
+            status = match self.read(&mut position, anchor, head, &mut events).await? {
                 Ok(status) => status,
                 Err(reason) => return Ok(Err(reason)),
             };
@@ -167,11 +183,13 @@ impl Pull<'_> {
         }
         let (topics, after) = (&self.filter.topics, &mut position.progress);
         let end = (status == PullStatus::CaughtUp).then_some(head);
-        if has_skipped_deleted(store, topics, &before, after, end).await? {
-            return Ok(Err(MissedReason::Deleted));
+        match find_loss(store, topics, &before, after, end).await? {
+            Loss::Likely => return Ok(Err(MissedReason::Deleted)),
+            Loss::Undecided if end.is_some() => status = PullStatus::Waiting,
+            _ => {}
         }
         after.committed = end.unwrap_or(head.max(before.committed));
-        let position = position.to_string();
+        let position = selection.text(&position);
         Ok(Ok(Pulled::Events {
             events,
             position,
@@ -179,10 +197,11 @@ impl Pull<'_> {
         }))
     }
 
-    /// Fills `events` from the sequences up to `head`, and advances `position`.
+    /// Fills `events` from the sequences up to `head`, and advances `position` and `anchor`.
     async fn read<M: OutboxEvent>(
         &mut self,
         position: &mut Position,
+        anchor: &mut Anchor,
         head: i64,
         events: &mut Vec<M>,
     ) -> Result<Result<PullStatus, MissedReason>, Error> {
@@ -215,6 +234,7 @@ impl Pull<'_> {
                 if row.topic().is_some_and(|topic| !filter.includes(&topic)) {
                     continue;
                 }
+                *anchor = anchor.or_later(&row.key);
                 match Candidate::decode(row, store.outbox(), |event: M| event) {
                     Candidate::Event(event) => {
                         bytes += event.payload().as_str().len();

@@ -16,7 +16,7 @@ use std::time::Duration;
 use futures_util::stream::{self, BoxStream, StreamExt};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::deleted::{horizon_after, unread_since};
+use super::deleted::unread_since;
 use super::filter::Candidate;
 use super::item::FeedItem;
 use super::missed::MissedReason;
@@ -198,7 +198,9 @@ impl<M: OutboxEvent> Resume<M> {
     }
 
     async fn may_be_deleted(&self, progress: &Progress) -> Result<bool, Error> {
-        let horizon = horizon_after(&self.store, &self.queue.filter.topics, progress.horizon);
+        let horizon = self
+            .store
+            .horizon_after(&self.queue.filter.topics, progress.horizon);
         Ok(horizon.await?.is_some())
     }
 }

@@ -78,3 +78,21 @@ pub(super) async fn validate(
     }
     Ok(Ok(position))
 }
+
+/// Returns false if a restore has lost the latest event of `topics` that a pull has passed.
+/// [`validate`] can take that for the retention of another topic.
+pub(super) async fn has_survived(
+    store: &Store,
+    anchor: Anchor,
+    topics: &TopicFilter,
+) -> Result<bool, Error> {
+    let stored = store.last_through(anchor.sequence).await?;
+    match (
+        stored.filter(|it| it.sequence == anchor.sequence),
+        anchor.created_at,
+    ) {
+        (Some(event), _) => Ok(anchor.is(&event)),
+        (None, Some(time)) => store.has_horizon_reached(topics, time).await,
+        (None, None) => Ok(true),
+    }
+}

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 use super::delivery::HandlerDelivery;
 use super::function::{Handled, HandlerInput};
 use crate::delivery::{
@@ -44,12 +46,14 @@ struct Inputs<M, I> {
 }
 
 impl<M: OutboxEvent, I: HandlerInput<M>> BatchCall<M> for Inputs<M, I> {
-    fn add(&mut self, event: &M) -> Result<bool, DeliveryError> {
-        let Some(input) = self.decoder.decode::<I>(event)? else {
-            return Ok(false);
-        };
-        self.parts.push(input);
-        Ok(true)
+    fn add<'a>(&'a mut self, event: &'a M) -> BoxFuture<'a, Result<bool, DeliveryError>> {
+        Box::pin(async move {
+            let Some(input) = self.decoder.decode::<I>(event).await? else {
+                return Ok(false);
+            };
+            self.parts.push(input);
+            Ok(true)
+        })
     }
 
     fn start(self: Box<Self>) -> Handled<'static> {

@@ -116,15 +116,9 @@ impl<M: OutboxEvent> ChangeDelivery<M> {
         E::Outbox: EntityTrait<Model = M>,
         E::ActiveModel: TryIntoModel<E::Model>,
     {
-        let handler = Arc::new(handler);
-        let call = move |event: M, _: Option<&Failure>, upcasts: Arc<Upcasts>| {
-            let handler = Arc::clone(&handler);
-            let called = async move {
-                let change = EntityChange::<E>::with_upcasts(event, &upcasts);
-                let called = change.map(|change| handler.handle(change))?;
-                called.await.map_err(Into::<BoxError>::into)
-            };
-            called.map(call_result).boxed()
+        let call = move |event: M, _: Option<&Failure>, upcasts: &Upcasts| {
+            let change = EntityChange::<E>::with_upcasts(event, upcasts)?;
+            Ok(handler.handle(change).map(call_result).boxed())
         };
         let filter = Filter::Changes(ChangeFilter::new::<E>(Rows::Models));
         let inner = HandlerDelivery::<M>::calling(Arc::new(call), filter);

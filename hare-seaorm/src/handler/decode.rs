@@ -6,15 +6,12 @@
 //! Invariant: no error contains a column value.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use itertools::Itertools;
 use sea_orm::sea_query::FromValueTuple;
 use sea_orm::{ActiveModelTrait, EntityTrait, IdenStatic, Iterable, PrimaryKeyTrait, Value};
 use serde_json::value::RawValue;
 
-use super::compare::{Similarity, compare};
-use super::substitutions::Position;
 use super::upcast::Upcasts;
 use crate::capture::{
     AnyEntity, CapturedEntity, Code, Column, EXACT, Operation, value_from_json, value_tuple,
@@ -45,8 +42,6 @@ pub(super) fn read_change<T>(
     read: impl FnOnce(Envelope<'_>) -> Result<T, String>,
 ) -> Result<T, Error> {
     Envelope::parse(entity, event, upcasts)
-        // Before `read`, because a condition may skip the only event that has a field's value.
-        .inspect(Envelope::record_values)
         .and_then(read)
         .map_err(|reason| {
             let (id, label) = (event.id(), &entity.label);
@@ -61,8 +56,6 @@ pub(super) fn read_change<T>(
 pub(super) struct Envelope<'u> {
     pub(super) change: ReceivedChange<Members>,
     entity: &'static AnyEntity,
-    position: Position,
-    key_hash: u64,
     upcasts: &'u Upcasts,
     /// For each side, the values that its row cannot represent.
     exact: HashMap<String, Members>,
@@ -85,41 +78,13 @@ impl<'u> Envelope<'u> {
             return Err(problem);
         }
         let exact = change.extension(EXACT).map_err(|error| error.to_string())?;
-        let key = change.pk::<Box<RawValue>>().ok();
-        let hasher = BuildHasherDefault::<DefaultHasher>::new();
         Ok(Self {
             change,
             entity,
-            position: (event.created_at(), event.sequence()),
-            key_hash: hasher.hash_one(key.as_deref().map(RawValue::get)),
             upcasts,
             exact: exact.unwrap_or_default(),
             converted: Vec::new(),
         })
-    }
-
-    /// Records whether the fields that have a substitute have another value after the change.
-    fn record_values(&self) {
-        let Some(row) = &self.change.after else {
-            return;
-        };
-        let is_new = self.change.operation == Operation::Insert && !self.change.is_snapshot;
-        for column in self.entity.model_columns() {
-            let default = self.upcasts.defaults.get(column.name);
-            let mut names = std::iter::once(&column.field).chain(column.former_fields);
-            let has_other_value = match (names.find_map(|name| row.get(*name)), default) {
-                (_, None) if !is_optional(column) => continue,
-                (None, _) if !is_new => continue,
-                (None, _) => false,
-                (Some(json), None) => json.get() != "null",
-                (Some(json), Some(default)) => {
-                    value_from_json(column, json.get(), is_optional(column))
-                        .is_none_or(|value| compare(&value, default, None) == Similarity::Different)
-                }
-            };
-            let cell = (self.key_hash, column.name);
-            (self.upcasts.substitutions).record(cell, self.position, has_other_value);
-        }
     }
 
     /// Removes the row before the change, and upcasts it.
@@ -146,11 +111,6 @@ impl<'u> Envelope<'u> {
         let mut implied = self.entity.implied_fields.to_vec();
         implied.retain(|former| fields.contains_key(*former));
         let added_nulls = self.upcasts.rewrite(&mut fields, &mut exact)?;
-        // An upcast that converts a `null` leaves the field missing, and `None` is then its value.
-        let cell_of = |it: &String| Some((self.key_hash, column_of_field(self.entity, it)?.name));
-        for cell in added_nulls.iter().filter_map(cell_of) {
-            (self.upcasts.substitutions).record(cell, self.position, false);
-        }
         for former in implied {
             let is_nulled = column_of_field(self.entity, former)
                 .is_some_and(|column| added_nulls.iter().any(|name| name == column.field));
@@ -163,8 +123,6 @@ impl<'u> Envelope<'u> {
         }
         Ok(Some(Image {
             entity: self.entity,
-            position: self.position,
-            key_hash: self.key_hash,
             upcasts: self.upcasts,
             fields,
             exact,
@@ -201,7 +159,7 @@ impl<'u> Envelope<'u> {
     }
 
     /// Returns the fields of the envelope's `pk`, which is an object if the key is composite.
-    fn key_members(&self) -> Result<Members, String> {
+    pub(super) fn key_members(&self) -> Result<Members, String> {
         let members = match self.entity.key().exactly_one().ok() {
             Some(column) => self
                 .change
@@ -239,8 +197,6 @@ impl<'u> Envelope<'u> {
 /// The row before or after a change, with the current names of its fields.
 pub(super) struct Image<'u> {
     entity: &'static AnyEntity,
-    position: Position,
-    key_hash: u64,
     upcasts: &'u Upcasts,
     pub(super) fields: Members,
     exact: Members,
@@ -276,18 +232,16 @@ impl Image<'_> {
         value.map(Field::Present).ok_or_else(|| misfit(column))
     }
 
-    /// Fails if the row has another value than the `default_value` or `None` of a missing `column`.
-    pub(super) fn check_substitute(&self, column: &Column) -> Result<(), String> {
-        let cell = (self.key_hash, column.name);
-        if !self.upcasts.substitutions.refuses(cell, self.position) {
-            return Ok(());
-        }
-        Err(format!(
-            "it lacks the field `{}`, and an earlier event of the row has another value than the \
-             `default_value` or `None`; set the field in `upcast`, or take a `PartialChange` \
-             without a `default_value` and load the row; {DEPLOY_WRITER}",
-            column.field
-        ))
+    /// Returns the value of the missing `column`. Fails if it has not been read from the row.
+    pub(super) fn missing_value(&self, column: &Column) -> Result<Value, String> {
+        let value = self.upcasts.missing.get(column.name).cloned();
+        value.ok_or_else(|| {
+            format!(
+                "it lacks the field `{}`, for which the row may have a value; decode it with \
+                 `EntityChange::load`, or as a `PartialChange`",
+                column.field
+            )
+        })
     }
 
     /// Fails if the row may have the value of the missing `column` under another name.

@@ -8,8 +8,8 @@ use sea_orm::{ActiveModelTrait, EntityTrait, Value};
 use serde_json::value::RawValue;
 
 use super::decode::{
-    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, misfit, omission,
-    read_change, set, typed_column,
+    DEPLOY_WRITER, EventOf, Field, Image, PrimaryKeyOf, erased, is_optional, omission, read_change,
+    set, typed_column,
 };
 use super::previous_key::PreviousKey;
 use super::upcast::Upcasts;
@@ -247,23 +247,18 @@ fn decode_row<E: CapturedEntity>(
             Some(image) => image.field(column)?,
             None => Field::Missing(None),
         };
-        if let Field::Missing(default) = &field {
-            if !missing_fields.contains(&column.field) {
-                missing_fields.push(column.field);
-            }
-            // `NotSet` is not a substitute.
-            if let Some(image) = image.filter(|_| default.is_some() || !is_partial) {
-                image.check_substitute(column)?;
-            }
+        if matches!(field, Field::Missing(_)) && !missing_fields.contains(&column.field) {
+            missing_fields.push(column.field);
         }
-        let value = match field {
-            Field::Present(value) | Field::Missing(Some(value)) => value,
+        let value = match (field, image) {
+            (Field::Present(value), _) => value,
+            (Field::Missing(Some(_)), Some(image)) => image.missing_value(column)?,
             _ if is_partial => continue,
-            Field::Missing(None) if is_optional(column) => {
-                value_from_json(column, "null", true).ok_or_else(|| misfit(column))?
+            (Field::Missing(_), Some(image)) if is_optional(column) => {
+                image.missing_value(column)?
             }
-            Field::Missing(None) => return Err(missing_field::<E>(column)),
-            Field::Erased => return Err(format!("{}, or {USE_PARTIAL}", erased(column))),
+            (Field::Missing(_), _) => return Err(missing_field::<E>(column)),
+            (Field::Erased, _) => return Err(format!("{}, or {USE_PARTIAL}", erased(column))),
         };
         set::<E>(&mut row, column, value)?;
     }

@@ -9,17 +9,19 @@ use sea_orm::Value;
 
 use super::change_filter::ChangeFilter;
 use super::dead_letters::{DeadLetterAccess, Failure};
+use super::missing_fields::read_missing;
 use super::upcast::{Upcast, Upcasts};
-use crate::context::{ContextHeaders, with_context};
+use crate::context::{ContextHeaders, current_cause, with_context};
 use crate::delivery::{DeliveryError, DeliveryResult, OutboxDelivery, Receipt};
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Error};
 use crate::forward::forward_async;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
 
 /// Decodes an event and calls the handler. With a [`Failure`], the event is its dead letter.
-type Call<M> =
-    dyn Fn(M, Option<&Failure>, Arc<Upcasts>) -> BoxFuture<'static, DeliveryResult> + Send + Sync;
+type Call<M> = dyn Fn(M, Option<&Failure>, &Upcasts) -> Result<BoxFuture<'static, DeliveryResult>, Error>
+    + Send
+    + Sync;
 
 /// The events that a handler takes. It is public only because a sealed trait names it.
 #[derive(Debug, Clone)]
@@ -109,6 +111,29 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         }
     }
 
+    /// Runs `decode` for `event`. If that fails, it runs again with the values that a change lacks.
+    pub(super) async fn decoded<T>(
+        &self,
+        event: &M,
+        decode: impl Fn(&Upcasts) -> Result<T, Error>,
+    ) -> Result<T, DeliveryError> {
+        let entity = match (decode(&self.upcasts), &self.filter) {
+            (Err(_), Filter::Changes(changes)) => changes.entity(),
+            (result, _) => return result.map_err(DeliveryError::failed),
+        };
+        let cause = current_cause();
+        let store = cause.as_ref().and_then(|it| it.store.downcast_ref());
+        let upcasts = read_missing(entity, event, &self.upcasts, store)
+            .boxed()
+            .await;
+        (upcasts.and_then(|upcasts| decode(&upcasts))).map_err(DeliveryError::failed)
+    }
+
+    async fn call(&self, event: &M, failure: Option<&Failure>) -> DeliveryResult {
+        let call = |upcasts: &Upcasts| (self.call)(event.clone(), failure, upcasts);
+        self.decoded(event, call).await?.await
+    }
+
     /// Calls the handler, unless it skips `event`.
     fn handle<'a>(&'a self, event: &'a M) -> BoxFuture<'a, DeliveryResult> {
         Box::pin(async move {
@@ -118,7 +143,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
             if !self.accepts(event)? {
                 return Ok(Receipt::default());
             }
-            (self.call)(event.clone(), None, Arc::clone(&self.upcasts)).await
+            self.call(event, None).await
         })
     }
 
@@ -134,9 +159,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
             awaited = Some(dead_letters.wait_for_others(event, &failure).await?);
         }
         let headers = ContextHeaders::inherited(dead_letter.headers(), &self.inherited_headers);
-        let upcasts = Arc::clone(&self.upcasts);
-        let call = async { (self.call)(dead_letter.clone(), Some(&failure), upcasts).await };
-        let receipt = with_context(headers, call).await?;
+        let receipt = with_context(headers, self.call(&dead_letter, Some(&failure))).await?;
         if let Some(awaited) = awaited {
             failure.discard(&dead_letter, &awaited).await?;
         }

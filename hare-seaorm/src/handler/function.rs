@@ -230,17 +230,13 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(crate) fn new<I: HandlerInput<M>>(
         handle: impl Fn(I, uuid::Uuid) -> Handled<'static> + Send + Sync + 'static,
     ) -> Self {
-        let call = move |event: M, failure: Option<&Failure>, upcasts: Arc<Upcasts>| {
+        let call = move |event: M, failure: Option<&Failure>, upcasts: &Upcasts| {
             let id = failure.map_or(event.id(), |failure| failure.id);
-            match I::decode(event, &upcasts) {
-                Ok(mut input) => {
-                    if let Some((set, failure)) = I::FAILED_IN.zip(failure) {
-                        set(&mut input, failure.subscription.clone());
-                    }
-                    handle(input, id)
-                }
-                Err(error) => std::future::ready(Err(DeliveryError::failed(error))).boxed(),
+            let mut input = I::decode(event, upcasts)?;
+            if let Some((set, failure)) = I::FAILED_IN.zip(failure) {
+                set(&mut input, failure.subscription.clone());
             }
+            Ok(handle(input, id))
         };
         let mut delivery = Self::calling(Arc::new(call), <I as Decode<M>>::event_filter());
         delivery.dead_letters = I::FAILED_IN.map(|_| Arc::default());
@@ -248,12 +244,15 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     }
 
     /// Decodes `event` without calling the handler. Returns `None` if the handler skips it.
-    pub(super) fn decode<I: HandlerInput<M>>(&self, event: &M) -> Result<Option<I>, DeliveryError> {
+    pub(super) async fn decode<I: HandlerInput<M>>(
+        &self,
+        event: &M,
+    ) -> Result<Option<I>, DeliveryError> {
         if !self.accepts(event)? {
             return Ok(None);
         }
-        let input = I::decode(event.clone(), &self.upcasts);
-        input.map(Some).map_err(DeliveryError::failed)
+        let decode = |upcasts: &Upcasts| I::decode(event.clone(), upcasts);
+        self.decoded(event, decode).await.map(Some)
     }
 }
 

@@ -19,11 +19,11 @@ pub(crate) mod entity_change;
 pub(crate) mod failed_event;
 pub(crate) mod function;
 pub(crate) mod label;
+mod missing_fields;
 pub(crate) mod partial_change;
 mod previous_key;
 mod received_change;
 pub(crate) mod subscription_inbox;
-mod substitutions;
 mod upcast;
 
 pub use change_delivery::{ChangeDelivery, ChangeHandler};

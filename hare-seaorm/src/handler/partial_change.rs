@@ -120,8 +120,9 @@ impl<E: CapturedEntity> PartialChange<E> {
         &self.decoded.event
     }
 
-    /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`, or
-    /// has its [`default_value`](crate::Subscription::default_value).
+    /// Returns the fields that the entity's events have and this event lacks. Each is `NotSet`,
+    /// unless it has a [`default_value`](crate::Subscription::default_value). It is then
+    /// [read from the row](super::EntityChange::missing_fields).
     ///
     /// This happens if another version of the application has written the event.
     pub fn missing_fields(&self) -> &[&'static str] {

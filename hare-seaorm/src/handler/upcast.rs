@@ -8,7 +8,6 @@ use sea_orm::Value;
 use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
 
-use super::substitutions::Substitutions;
 use crate::inbox::change::Members;
 
 pub(super) type Upcast = Arc<dyn Fn(&mut Json) + Send + Sync>;
@@ -22,7 +21,8 @@ pub struct Upcasts {
     pub(super) functions: Vec<Upcast>,
     /// The values of fields that an event lacks, by column name.
     pub(super) defaults: BTreeMap<&'static str, Value>,
-    pub(super) substitutions: Arc<Substitutions>,
+    /// The [values](super::missing_fields) that one event lacks, once they have been read.
+    pub(super) missing: BTreeMap<&'static str, Value>,
 }
 
 impl Upcasts {

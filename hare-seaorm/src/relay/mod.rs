@@ -242,6 +242,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// - The wakeup is misconfigured or does not support this database.
     /// - A table or column of the library is missing, or the role lacks a privilege on it.
     /// - The startup check found a problem that you have not [accepted](Self::accept).
+    /// - A subscription has a [misspelled topic](Finding::MisspelledTopic), or those of an entity
+    ///   that has [moved](Finding::ChangedApp).
     /// - The first subscriptions leave out [topics of direct relays](Self::abandon_topics).
     ///
     /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails. After any error,
@@ -353,7 +355,8 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     /// - Every receiver that has due events is unavailable, or must wait more than a second for its
     ///   rate limit.
     ///
-    /// If a batch handler keeps failing, the events that it has not been given are deferred.
+    /// If a batch handler keeps failing, the events that it has not been given are deferred. In a
+    /// test, use `testing::flush`, which also fails if a handler does.
     ///
     /// # Errors
     ///
@@ -425,6 +428,11 @@ impl<E: OutboxEntity> OutboxRelay<E> {
             "its handle cannot deliver events: run the relay that serves the subscription";
         let name = self.outbox.subscription_name()?;
         Some(about_subscription(name, problem))
+    }
+
+    #[cfg(feature = "testing")]
+    pub(crate) fn store(&self) -> crate::store::Store {
+        self.outbox.store()
     }
 
     fn context(&self) -> RunContext {

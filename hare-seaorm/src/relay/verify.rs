@@ -15,7 +15,7 @@ use super::mode::Mode;
 use super::shared::context::RunContext;
 use super::subscriptions::needs::of_delivery;
 use crate::capture::data::any_outbox::AnyOutbox;
-use crate::capture::{Finding, TableName};
+use crate::capture::{Finding, Report, TableName};
 use crate::check::check_for_relay;
 use crate::check::deploys::Writers;
 use crate::error::Error;
@@ -92,6 +92,12 @@ async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Erro
     context.require_rows().await?;
     if let Mode::Subscriptions(all) = &relay.mode {
         all.declarations.require_inboxes().await?;
+        let report = all
+            .declarations
+            .check_topics(&context.store)
+            .boxed()
+            .await?;
+        conclude(report, &relay.accepted, context.store.outbox())?;
     } else if let Some(patterns) = &context.topics.included {
         let writers = Writers::of(&TableName::of::<E>());
         warn_of_topics(&context, &writers, |known| {
@@ -103,17 +109,20 @@ async fn verify_once<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Erro
     Ok(())
 }
 
-/// Logs the warnings and notes of the startup check, and fails on a problem.
 async fn run_check<E: OutboxEntity>(relay: &OutboxRelay<E>) -> Result<(), Error> {
     let mut options = relay.outbox.options.clone();
     options.statement_timeout = options.statement_timeout.max(MIN_CHECK_TIMEOUT);
     let store = RunContext::new(relay.outbox.store(), options, relay.state.clone(), None).store;
     let check = check_for_relay(relay.outbox.db.clone(), AnyOutbox::of::<E>());
-    let mut report = store.run("running the startup check", check).await?;
-    for &finding in &relay.accepted {
+    let report = store.run("running the startup check", check).await?;
+    conclude(report, &relay.accepted, store.outbox())
+}
+
+/// Logs the warnings and notes of `report`, and fails on a problem that is not `accepted`.
+fn conclude(mut report: Report, accepted: &[Finding], outbox: &str) -> Result<(), Error> {
+    for &finding in accepted {
         report = report.accept(finding);
     }
-    let outbox = store.outbox();
     for finding in report.warnings() {
         tracing::warn!(name: "hare.check_warning", outbox, finding, "the startup check warns");
     }

@@ -65,6 +65,7 @@ pub(crate) mod claim;
 pub(crate) mod feed;
 pub(crate) mod history;
 pub(crate) mod inspect;
+mod neighbours;
 pub(crate) mod operate;
 mod optional;
 pub(crate) mod queue;

@@ -1,8 +1,8 @@
 //! Helpers for testing applications, custom deliveries and custom wakeups.
 //!
 //! [`written`] returns the events that your code has written, with methods to assert on them. To
-//! test a relay, run it one poll at a time with [`poll_once`](crate::OutboxRelay::poll_once) and
-//! control its time with a [`TestClock`]. [`subscription`] returns the events that a subscription
+//! test a relay, run it with [`flush`], which panics if a handler fails, and control its time with
+//! a [`TestClock`]. [`subscription`] returns the events that a subscription
 //! has received and those that it still awaits. [`assert_contract_kept`] fails if a change to an
 //! entity would break consumers.
 //!
@@ -39,6 +39,7 @@
 mod contract;
 pub mod deliveries;
 mod events;
+mod flush;
 mod subscriptions;
 mod timeout;
 pub mod wakeups;
@@ -54,6 +55,7 @@ use crate::outbox;
 pub use crate::store::sql::clock::TestClock;
 pub use contract::assert_contract_kept;
 pub use events::{Events, written, written_to};
+pub use flush::flush;
 pub use subscriptions::{SubscriptionEvents, subscription, subscription_to};
 
 /// Builds an event to pass to a delivery, without a database.

@@ -11,6 +11,5 @@ mod once_pool;
 mod partial;
 mod previous_key;
 mod received;
-mod rolling_deploys;
 mod stored_forms;
 mod wrapped_errors;

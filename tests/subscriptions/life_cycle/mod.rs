@@ -11,9 +11,9 @@ mod program;
 
 use std::collections::BTreeMap;
 
+use hare_seaorm_tests::backup::Backup;
 use hare_seaorm_tests::{Backend, TestDb, on_every_backend};
 
-use super::backup::{Backup, TABLES};
 use program::Program;
 
 #[on_every_backend]
@@ -30,17 +30,10 @@ async fn random_programs_agree_with_the_model(t: TestDb) {
     let backup = Backup::take(&t).await;
     let mut totals = BTreeMap::new();
     for seed in first..first + count {
-        t.execute(
-            &TABLES
-                .map(|table| format!("DELETE FROM {table}"))
-                .join("; "),
-        )
-        .await;
+        backup.clear().await;
         if t.backend == Backend::Postgres && seed % 20 == 0 {
             t.execute("VACUUM").await;
         }
-        backup.renew().await;
-        backup.restore().await;
         Box::pin(Program::new(&t, &backup, seed, &mut totals).run()).await;
     }
     println!("{:?}: {count} programs, {totals:?}", t.backend);

@@ -11,6 +11,7 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{Error, OutboxMessage, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::TestDb;
+use hare_seaorm_tests::backup::Backup;
 use hare_seaorm_tests::bench::{SECOND, at, relay, write_messages};
 use hare_seaorm_tests::subscriptions::{HOUR, admin, assert_error, empty_relay, flush};
 use rand::rngs::StdRng;
@@ -21,7 +22,6 @@ use tokio::sync::MutexGuard;
 use super::consumer::{Consumer, Consumers, Received};
 use super::listener::Client;
 use super::model::{Database, Event, Failure, State, Topics};
-use crate::backup::Backup;
 
 const STEPS: usize = 22;
 const TOPICS: [&str; 3] = ["a", "b", "c"];

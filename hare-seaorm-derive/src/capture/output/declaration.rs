@@ -28,7 +28,7 @@ impl CheckedEntity<'_> {
     pub(super) fn captured_entity_impl(&self) -> TokenStream {
         let (private, attributes) = (&self.private, &self.attributes);
         let outbox = self.outbox_type();
-        let app = &self.app.expression;
+        let (app, is_package_name) = (&self.app.expression, &self.app.is_package_name);
         let name = match &attributes.name {
             Some(name) => quote!(::std::string::String::from(#name)),
             None => quote!(#private::name_of_module(::core::module_path!())),
@@ -73,6 +73,7 @@ impl CheckedEntity<'_> {
                 fn declaration() -> #private::Declaration<Self> {
                     #private::Declaration {
                         app: #app,
+                        has_default_app: #is_package_name,
                         name: #name,
                         renamed_from: &[#(#renamed_from),*],
                         removed_fields: &[#(#removed_fields),*],

@@ -404,15 +404,21 @@ pub(crate) enum SubscriptionCommand {
         /// End an unfinished backfill instead; its written snapshots are still delivered
         #[arg(long)]
         cancel: bool,
+        /// Accept a cancelled backfill instead, so that `wait_until_handled` stops reporting it
+        #[arg(long, conflicts_with = "cancel")]
+        dismiss: bool,
     },
     /// Enable a subscription that a relay has disabled
     #[command(group = clap::ArgGroup::new("missed").required(true))]
     Enable {
         /// Subscription name
         name: String,
-        /// First send the retained events that it has missed, in order per key
+        /// First send all events that it has missed; fails if some are past their retention
         #[arg(long, group = "missed")]
         send_missed: bool,
+        /// First send the missed events that are not past their retention
+        #[arg(long, group = "missed")]
+        send_retained: bool,
         /// Send only new events, and the scheduled ones that are not due yet
         #[arg(long, group = "missed")]
         skip_missed: bool,

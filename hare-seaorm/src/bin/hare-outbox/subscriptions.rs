@@ -43,10 +43,24 @@ impl Subscriptions<'_> {
                 self.set_topics(name, topics, *yes).await
             }
             SubscriptionCommand::CatchUp(options) => self.catch_up(options).await,
-            SubscriptionCommand::Backfill { name, cancel } => self.backfill(name, *cancel).await,
+            SubscriptionCommand::Backfill {
+                name,
+                cancel,
+                dismiss,
+            } => self.backfill(name, *cancel, *dismiss).await,
             SubscriptionCommand::Enable {
-                name, send_missed, ..
-            } => self.enable(name, *send_missed).await,
+                name,
+                send_missed,
+                send_retained,
+                ..
+            } => {
+                let missed = match (send_missed, send_retained) {
+                    (true, _) => MissedEvents::Send,
+                    (_, true) => MissedEvents::SendRetained,
+                    _ => MissedEvents::Skip,
+                };
+                self.enable(name, missed).await
+            }
             SubscriptionCommand::Remove { name, yes } => self.remove(name, *yes).await,
         }
     }
@@ -197,12 +211,19 @@ impl Subscriptions<'_> {
         Ok(Outcome::Success)
     }
 
-    async fn backfill(&self, name: &str, cancel: bool) -> CommandResult {
-        let (backfill, result) = if !cancel {
+    async fn backfill(&self, name: &str, cancel: bool, dismiss: bool) -> CommandResult {
+        let (backfill, result) = if !cancel && !dismiss {
             self.admin.backfill_subscription(name).await?;
             ("requested", "is `starting` until a relay has backfilled it")
+        } else if dismiss && self.admin.dismiss_backfill(name).await? {
+            ("dismissed", "no longer reports its cancelled backfill")
+        } else if dismiss {
+            ("none", "has no cancelled backfill, and was not changed")
         } else if self.admin.cancel_backfill(name).await? {
-            ("cancelled", "will not get the rest of its backfill")
+            (
+                "cancelled",
+                "will not get the rest of its backfill, and reports that until `--dismiss`",
+            )
         } else {
             ("none", "has no unfinished backfill, and was not changed")
         };
@@ -210,17 +231,13 @@ impl Subscriptions<'_> {
         self.report(name, json!({"backfill": backfill}), &message)
     }
 
-    async fn enable(&self, name: &str, send_missed: bool) -> CommandResult {
-        let missed = if send_missed {
-            MissedEvents::Send
-        } else {
-            MissedEvents::Skip
-        };
+    async fn enable(&self, name: &str, missed: MissedEvents) -> CommandResult {
         let enabled = self.admin.enable_subscription(name, missed).await?;
-        let result = match (enabled, send_missed) {
-            (false, _) => "is not disabled, and was not changed",
-            (true, true) => "is enabled, and a relay will send its missed events first",
-            (true, false) => "is enabled, without its missed events",
+        let result = match missed {
+            _ if !enabled => "is not disabled, and was not changed",
+            MissedEvents::Send => "is enabled, and a relay will send its missed events first",
+            MissedEvents::SendRetained => "is enabled, with the missed events that are retained",
+            MissedEvents::Skip => "is enabled, without its missed events",
         };
         let message = format!("The subscription `{}` {result}", sanitize(name));
         self.report(name, json!({"enabled": enabled}), &message)

@@ -60,6 +60,8 @@ pub struct AnyEntity {
 
     /// The first part of the label, such as `library`.
     pub(crate) app: &'static str,
+    /// Whether `app` is the name of the Cargo package, and changes if the entity moves.
+    pub(crate) has_default_app: bool,
     /// The second part of the label, such as `Loan`.
     pub(crate) name: String,
     /// The name that identifies the entity in events, such as `library.Loan`.

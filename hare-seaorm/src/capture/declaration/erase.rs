@@ -96,6 +96,7 @@ impl AnyEntity {
             removed_fields: declaration.removed_fields,
             implied_fields: declaration.implied_fields,
             app: declaration.app,
+            has_default_app: declaration.has_default_app,
             name: declaration.name,
             payload: declaration.payload,
             operations: declaration.operations,

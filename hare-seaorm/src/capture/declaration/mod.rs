@@ -157,6 +157,8 @@ fn no_extensions<'c, O: OutboxEntity>(
 pub struct Declaration<E: EntityTrait> {
     /// The first part of the label, such as `library` in `library.Loan`.
     pub app: &'static str,
+    /// Whether `app` is the name of the Cargo package, because nothing sets it.
+    pub has_default_app: bool,
     /// The second part of the label, such as `Loan` in `library.Loan`.
     pub name: String,
     /// The entity's former names or labels.

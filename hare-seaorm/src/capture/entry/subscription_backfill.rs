@@ -6,6 +6,7 @@
 //! from. Tested in `tests/subscriptions/backfill.rs`.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
@@ -18,7 +19,7 @@ use super::backfill::TableScan;
 use super::backfill_order::parents_first;
 use crate::capture::data::row_change::Recipient;
 use crate::capture::data::{AnyEntity, Code, TableName};
-use crate::capture::engine::backfill_position::{Emitted, entity_id};
+use crate::capture::engine::backfill_position::{Emitted, Position, entity_id};
 use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::paging::Pager;
 use crate::capture::event::envelope::SNAPSHOT;
@@ -26,7 +27,9 @@ use crate::capture::event::routing::{tenant_in, topic_of, topic_parts};
 use crate::capture::schema::registry;
 use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
-use crate::event::topics::{TopicFilter, TopicPattern};
+use crate::event::backfills::Backfills;
+use crate::event::subscription::{Start, StoredSubscription};
+use crate::event::topics::{TopicFilter, TopicPattern, coverage};
 use crate::store::Store;
 use crate::store::check::citus::prepared_transactions;
 
@@ -41,6 +44,55 @@ pub(crate) fn problem(outbox: &TableName, topics: &TopicFilter) -> Option<String
     matching_entities(outbox, topics)
         .is_empty()
         .then(|| no_match_message(outbox))
+}
+
+/// Returns the backfills of `stored` once a relay has declared it with `Start::Backfill` and the
+/// topics `declared`. An entity becomes pending if it is new, or if it gains topics.
+pub(crate) fn requested(
+    outbox: &TableName,
+    stored: &StoredSubscription,
+    declared: &TopicFilter,
+) -> Backfills {
+    let mut backfills = stored.backfills.clone();
+    let known = backfills.known.get_or_insert_with(|| {
+        let covered = matching_entities(outbox, &stored.topic_filter()).into_iter();
+        let covered = covered.filter(|_| stored.start == Start::Backfill);
+        covered.map(|entity| entity.label.clone()).collect()
+    });
+    let (gained, had) = (
+        declared.clone().without(&stored.topics),
+        coverage(&stored.topics),
+    );
+    for entity in matching_entities(outbox, declared) {
+        let snapshots = match topic_parts(entity, &entity.label, SNAPSHOT) {
+            _ if entity.computes_topics() => TopicPattern::Prefix(String::new()),
+            (start, Some(_)) => TopicPattern::Prefix(start),
+            (topic, None) => TopicPattern::Name(topic),
+        };
+        let lacks_rows = match known.insert(entity.label.clone()) {
+            true => !entity.former_labels.iter().any(|it| known.contains(it)),
+            false => !gained.matches_nothing() && may_match(entity, &gained) && !had(&snapshots),
+        };
+        (backfills.pending).extend(lacks_rows.then(|| entity.label.clone()));
+    }
+    backfills
+}
+
+/// Returns one of `labels` for which this process has no entity.
+pub(crate) fn unknown_label<'l>(
+    outbox: &TableName,
+    labels: &'l BTreeSet<String>,
+) -> Option<&'l str> {
+    let is_known = |label: &String| writers_of(outbox).any(|it| it.labels().contains(label));
+    labels.iter().find(|it| !is_known(it)).map(String::as_str)
+}
+
+/// Returns the position from which a backfill reads only the entities with one of these `labels`.
+pub(crate) fn position_for(outbox: &TableName, labels: &BTreeSet<String>) -> String {
+    let mut position = Position::default();
+    let others = writers_of(outbox).filter(|it| !it.labels().any(|own| labels.contains(own)));
+    position.finished.extend(others.map(entity_id));
+    position.to_text()
 }
 
 /// Emits a snapshot of each row of the matching entities, addressed to one subscription.

@@ -16,8 +16,8 @@ pub(super) fn confirm(view: &View<'_>) -> Reply {
     };
     let body = html! {
         p {
-            "The outbox may still hold events that it has missed. A relay can send those \
-             first, in order per key."
+            "A relay can first send the events that it has missed, in order per key. If some are \
+             past their retention, it can send only the retained ones."
         }
         form method="post" class="stacked" {
             (view.hidden_fields(&[("act", "enable")]))
@@ -26,6 +26,7 @@ pub(super) fn confirm(view: &View<'_>) -> Reply {
                 select name="missed" required {
                     option value="" { "Choose\u{2026}" }
                     option value="send" { "Send" }
+                    option value="retained" { "Send the retained ones" }
                     option value="skip" { "Skip" }
                 }
             }
@@ -40,10 +41,19 @@ pub(super) fn confirm(view: &View<'_>) -> Reply {
 pub(super) async fn perform(view: &View<'_>) -> Result<Outcome, Error> {
     let (name, missed) = match (view.subscription(), view.params.get("missed")) {
         (Some(selected), Some("send")) => (&selected.name, MissedEvents::Send),
+        (Some(selected), Some("retained")) => (&selected.name, MissedEvents::SendRetained),
         (Some(selected), Some("skip")) => (&selected.name, MissedEvents::Skip),
         _ => return Ok(Outcome::Refused(incomplete(view))),
     };
-    let enabled = view.admin.enable_subscription(name, missed).await?;
+    let enabled = match view.admin.enable_subscription(name, missed).await {
+        Err(Error::Unsupported { .. }) if missed == MissedEvents::Send => {
+            let text = "No changes were made. Some missed events are past their retention. Go \
+                        back, and choose to send the retained ones.";
+            let page = view.error_page(StatusCode::CONFLICT, "Not enabled", text);
+            return Ok(Outcome::Refused(page));
+        }
+        result => result?,
+    };
     Ok(Outcome::Done(format!("enable-{}", u8::from(enabled))))
 }
 

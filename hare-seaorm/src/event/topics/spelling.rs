@@ -60,19 +60,22 @@ impl KnownTopics {
 
     /// Returns a message for each of the first misspelled patterns of one consumer.
     pub(crate) fn misspellings(&self, patterns: &[TopicPattern]) -> Vec<String> {
-        let misspelling = |pattern: &TopicPattern| {
-            let meant = self.suggestion(pattern, patterns)?;
-            Some(format!(
-                "no known topic matches {}; did you mean {}?",
-                quote(&pattern.to_string()),
-                quote(&meant.to_string())
-            ))
-        };
-        patterns
-            .iter()
-            .filter_map(misspelling)
-            .take(MAX_NAMED)
-            .collect()
+        let misspelling = |pattern| self.misspelling(pattern, patterns);
+        Vec::from_iter(patterns.iter().filter_map(misspelling).take(MAX_NAMED))
+    }
+
+    /// Returns a message if `pattern`, which is one of `all`, is misspelled.
+    pub(crate) fn misspelling(
+        &self,
+        pattern: &TopicPattern,
+        all: &[TopicPattern],
+    ) -> Option<String> {
+        let meant = self.suggestion(pattern, all)?;
+        Some(format!(
+            "no known topic matches {}; did you mean {}?",
+            quote(&pattern.to_string()),
+            quote(&meant.to_string())
+        ))
     }
 
     /// Returns whether `pattern` matches a known topic.

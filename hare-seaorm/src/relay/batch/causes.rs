@@ -36,9 +36,15 @@ impl Causes {
     ) -> Self {
         let inherited = &options.inherited_headers;
         let offset = store.clock().offset().unwrap_or_default();
-        let mut causes = Self::default();
+        let (mut causes, store) = (Self::default(), Arc::new(store.clone()));
         for event in events {
-            let cause = Cause::new(event.id(), event.headers(), inherited, offset);
+            let cause = Cause::new(
+                event.id(),
+                event.headers(),
+                inherited,
+                offset,
+                store.clone(),
+            );
             causes.add(event.sequence(), event.topic(), cause, options);
         }
         causes

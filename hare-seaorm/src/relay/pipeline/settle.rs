@@ -7,8 +7,8 @@
 //! earlier event, which would then be repeated after a send that is never repeated.
 //!
 //! Invariant: a sent event counts as a lost lease if its record fails, matches no row or is not
-//! tried. Another relay may have overtaken the send. Both are tested in
-//! `tests/relay/lost_leases.rs`, and modelled in `tests/model/leases.pml`.
+//! tried. Another relay may have overtaken the send, so its key's later events are queued again.
+//! Both are tested in `tests/relay/lost_leases.rs`, and modelled in `tests/model/leases.pml`.
 
 use std::collections::{BTreeSet, HashSet};
 use std::mem::take;
@@ -75,6 +75,8 @@ pub(in crate::relay) struct Settler<'a, E: OutboxEntity> {
     freed_keys: BTreeSet<String>,
     /// The sequences of the events that are not the heads of their lanes, in order.
     followers: Vec<i64>,
+    /// The events whose leases were lost, in any part so far.
+    lost: HashSet<i64>,
     has_repeats: bool,
     is_abandoned: bool,
 }
@@ -95,6 +97,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             settled: Settled::default(),
             freed_keys: BTreeSet::new(),
             followers,
+            lost: HashSet::new(),
             has_repeats: false,
             is_abandoned: false,
         }
@@ -106,8 +109,9 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         &mut self,
         mut outcomes: Outcomes<E::Model>,
     ) -> (Settled, BTreeSet<String>) {
+        let sent = Vec::from_iter(outcomes.sent());
         if self.is_abandoned {
-            return (self.abandon(outcomes.sent().collect()), BTreeSet::new());
+            return (self.abandon(sent), BTreeSet::new());
         }
         // This comes first, so that a crash repeats the send instead of losing a success.
         let now = self.claimed_at + self.time_since(self.claimed_at);
@@ -151,6 +155,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         self.write_reports(&outcomes.reports).await;
         self.report_lost_leases();
+        self.repeat_after_late_sends(sent).await;
         if is_disabled {
             self.wake_other_queues().await;
         }
@@ -169,6 +174,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     fn report_lost_leases(&mut self) {
         let store = &self.queue.store;
         let sequences = self.leases.take_lost();
+        self.lost.extend(&sequences);
         if self.queue.context.needs_reports() && !sequences.is_empty() {
             self.settled.reports.push(Report::LeasesLost(LeasesLost {
                 outbox: store.outbox(),
@@ -176,6 +182,20 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
                 sequences,
             }));
         }
+    }
+
+    /// Queues the events again that another claim may have delivered before one of `sent` arrived.
+    async fn repeat_after_late_sends(&mut self, mut sent: Vec<i64>) {
+        sent.retain(|sequence| self.lost.contains(sequence));
+        // After an error, further attempts would only delay the relay's recovery.
+        if sent.is_empty() || self.settled.error.is_some() {
+            return;
+        }
+        sent.sort_unstable();
+        let queue = self.queue;
+        let repeat = || queue.store.repeat_after(&sent, &queue.options.name).boxed();
+        let repeated = queue.with_retries(repeat).await;
+        self.has_repeats |= self.settled.keep_error(repeated) == Some(true);
     }
 
     async fn settle_delivered(&mut self, events: Vec<E::Model>) {

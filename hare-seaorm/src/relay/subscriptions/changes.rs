@@ -23,16 +23,16 @@ impl<M: OutboxEvent> Subscription<M> {
         })
     }
 
-    /// Sets the value that a handler of changes gets for a field if an event lacks it, as in
+    /// Lets a handler of changes decode an event that lacks a required field, as in
     /// `default_value(order::Column::Currency, "EUR")`.
     ///
     /// Pass the value that your migration gave the existing rows. The library never assumes the
     /// column's default, which may differ. The relay does not start if the value has another type
     /// than the field.
     ///
-    /// Store no other value in the column until every writer has the field. An event that lacks the
-    /// field is a failed attempt if an earlier event of its row had another value. A process
-    /// remembers only the values that it has read recently, so it can miss such a row.
+    /// If the row has another value, the handler
+    /// [gets that](crate::EntityChange::missing_fields) instead. The relay therefore needs `SELECT`
+    /// on the entity's table.
     pub fn default_value(self, column: impl ColumnTrait, value: impl Into<Value>) -> Self {
         match self.handler.clone() {
             Some(mut handler) if matches!(handler.filter, Filter::Changes(_)) => {

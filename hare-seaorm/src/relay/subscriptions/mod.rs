@@ -14,6 +14,7 @@
 //! | `causes` | The options for the events that a handler writes |
 //! | `declarations` | The subscriptions that a relay serves |
 //! | `needs` | The tables and privileges that they need |
+//! | `topic_check` | Refuses topics that would miss events by mistake |
 //! | `registration` | Stores them in the database, at first and after a restore |
 //! | `served` | Follows the stored subscriptions, and creates their queues |
 //! | `start` | Copies retained events, or runs a backfill |
@@ -40,6 +41,7 @@ mod served;
 mod start;
 mod subscription;
 mod tasks;
+mod topic_check;
 
 pub(super) use declarations::Declarations;
 pub(super) use dispatcher::Dispatcher;

@@ -39,8 +39,14 @@ pub(in crate::relay) async fn poll<E: OutboxEntity>(
         dispatch_existing(&served).await?;
     }
     for stored in served.unstarted() {
-        if total.keep_error(start(served, &stored, &StopSignal::default()).await) == Some(true) {
+        let (mut next, stop) = (Some(stored), StopSignal::default());
+        while let Some(stored) = next
+            && total.keep_error(start(served, &stored, &stop).await) == Some(true)
+        {
             dispatch_existing(&served).await?;
+            // A deploy's backfill follows any other start.
+            let mut unstarted = served.unstarted().into_iter();
+            next = unstarted.find(|it| it.id == stored.id && it.awaits_backfill());
         }
     }
     context.store.mark_served(&states.served_ids()).await?;

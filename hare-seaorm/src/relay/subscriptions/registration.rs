@@ -9,10 +9,11 @@ use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use super::declarations::Declarations;
+use crate::capture::{TableName, subscription_backfill};
 use crate::error::Error;
-use crate::event::subscription::{NewSubscription, StoredSubscription, SubscriptionSet};
+use crate::event::subscription::{NewSubscription, Start, StoredSubscription, SubscriptionSet};
 use crate::outbox::OutboxEvent;
-use crate::outbox::topics::{TopicPattern, coverage, quote_list, stored_patterns};
+use crate::outbox::topics::{TopicFilter, TopicPattern, coverage, quote_list, stored_patterns};
 use crate::relay::shared::state::Registration;
 use crate::store::Store;
 use crate::store::check::direct_topics::Deleted;
@@ -117,7 +118,7 @@ impl<M: OutboxEvent> Registrar<'_, M> {
         checked
     }
 
-    /// Stores those of `wanted` that are missing, and adds missing topics to the others.
+    /// Stores those of `wanted` that are missing, and gives the others their topics and backfills.
     async fn store_missing(
         &mut self,
         wanted: &[NewSubscription],
@@ -138,15 +139,24 @@ impl<M: OutboxEvent> Registrar<'_, M> {
                     let has = covers(stored);
                     topics.extend(new.topics.iter().filter(|text| !has(text)).cloned());
                 }
-                if topics.len() > stored.topics.len() && stored.pending_copy.is_some() {
+                let mut backfills = stored.backfills.clone();
+                if new.start == Start::Backfill {
+                    let declared = TopicFilter::including(stored_patterns(&new.topics));
+                    let outbox = TableName::of::<M::Entity>();
+                    backfills = subscription_backfill::requested(&outbox, stored, &declared);
+                }
+                let gains_topics = topics.len() > stored.topics.len();
+                if gains_topics && stored.pending_copy.is_some() {
                     // A subscription has room for one pending copy.
                     let is_same = |other: &StoredSubscription| other.id == stored.id;
                     store.finish_copies(&is_same, self.idle_timeout).await?;
                     is_complete = false;
-                } else if topics.len() > stored.topics.len() {
-                    store.add_topics(stored, &topics, self.idle_timeout).await?;
+                } else if gains_topics || backfills != stored.backfills {
+                    store
+                        .add_topics(stored, &topics, &backfills, self.idle_timeout)
+                        .await?;
                     // After a restore, the relay copies the missed events itself.
-                    if self.state.confirmed_at.is_none() {
+                    if gains_topics && self.state.confirmed_at.is_none() {
                         warn_of_missed_events(store, stored, &topics[stored.topics.len()..]).await;
                     }
                     is_complete = false;

@@ -12,6 +12,7 @@ use super::declarations::Declarations;
 use super::registration::Registrar;
 use super::subscription::Definition;
 use crate::capture::TableName;
+use crate::capture::subscription_backfill::unknown_label;
 use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
 use crate::event::failure::unknown_names;
@@ -270,10 +271,14 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
     /// Returns the subscriptions of this relay that need a [start](super::start).
     pub(super) fn unstarted(&self) -> Vec<StoredSubscription> {
         let set = self.set();
-        let unstarted = set
-            .list
-            .iter()
-            .filter(|it| (!it.is_started || it.discard_before.is_some()) && self.is_local(it.id));
+        // In a rolling deploy, an old process may lack an entity that a new one has requested.
+        let can_begin = |it: &StoredSubscription| {
+            it.awaits_backfill()
+                && unknown_label(&TableName::of::<E>(), &it.backfills.pending).is_none()
+        };
+        let unstarted = set.list.iter().filter(|it| {
+            (!it.is_started || it.discard_before.is_some() || can_begin(it)) && self.is_local(it.id)
+        });
         unstarted.cloned().collect()
     }
 

@@ -75,6 +75,12 @@ async fn attempt<E: OutboxEntity>(
         if stored.is_started {
             return Ok(true);
         }
+    } else if stored.is_started {
+        let (outbox, pending) = (TableName::of::<E>(), &stored.backfills.pending);
+        let position = subscription_backfill::position_for(&outbox, pending);
+        if !store.begin_backfill(stored, position).await? {
+            return Ok(false);
+        }
     }
     if stop.is_requested() || !store.lease_start(stored.id, token, lease).await? {
         return Ok(false);
@@ -144,6 +150,10 @@ async fn work<E: OutboxEntity>(
                 Ok(definition) if definition.has_conditions => Some(MATCHES_NO_SNAPSHOT.to_owned()),
                 _ => subscription_backfill::problem(&outbox, &topics),
             };
+            let unknown = subscription_backfill::unknown_label(&outbox, &stored.backfills.running);
+            let problem = problem.or(unknown.map(|label| {
+                format!("its backfill needs `{label}`, which this process lacks: finish the deploy")
+            }));
             let name = &stored.name;
             let explain = |problem| {
                 let cancel = format!("`hare-outbox subscriptions backfill {name} --cancel`");

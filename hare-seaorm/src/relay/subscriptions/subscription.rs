@@ -133,8 +133,10 @@ impl<M: OutboxEvent> Subscription<M> {
 
     /// Selects the first events of the subscription. The default is [`Start::Now`].
     ///
-    /// It has no effect if the subscription is already stored. To get the retained events of a
-    /// topic that you add later, [catch up](crate::admin::OutboxAdmin::catch_up_subscription).
+    /// If the subscription is already stored, only [`Start::Backfill`] has an effect. It backfills
+    /// each entity once, when a deploy adds the option, the entity or one of its topics. To get the
+    /// retained events of a topic that you add later,
+    /// [catch up](crate::admin::OutboxAdmin::catch_up_subscription).
     ///
     /// [`Start::Backfill`] covers the entities of the process that runs it. If several have the
     /// same table, label and topic, each row gets one snapshot, from the entity with the most
@@ -383,6 +385,8 @@ pub(super) struct Definition<M> {
     /// Whether the handler's argument selects no topics, and the application has listed none.
     pub(super) lacks_topics: bool,
     pub(super) has_conditions: bool,
+    /// Whether the handler takes a `ReceivedChange`.
+    pub(super) takes_foreign_changes: bool,
     /// Whether the application has listed the topics, instead of a handler's argument.
     pub(super) has_listed_topics: bool,
     /// Whether the topics are those of an entity with a tenant.
@@ -400,6 +404,7 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
             matches!(filter, Some(Filter::Changes(it)) if it.entity().has_tenant_topics());
         Self {
             has_conditions: matches!(filter, Some(Filter::Changes(it)) if it.has_conditions()),
+            takes_foreign_changes: matches!(filter, Some(Filter::Received)),
             has_listed_topics,
             is_for_all_tenants: has_tenant_topics && !has_listed_topics,
             lacks_topics: matches!(filter, Some(Filter::Received)) && !has_listed_topics,

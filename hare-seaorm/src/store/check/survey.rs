@@ -11,9 +11,12 @@ use crate::connection::Conn;
 use crate::error::{ConfigError, Error};
 use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::SubscriptionSet;
+use crate::event::topics::TopicFilter;
+use crate::json::JsonText;
 use crate::store::catalog::would_be_denied;
 use crate::store::run::{Store, count};
 use crate::store::sql::table::{DELIVERY_TABLE, SUBSCRIPTION_TABLE, TableNames};
+use crate::store::sql::topics::and_topics;
 use crate::store::sql::{Fragment, inline_number, sql, statement, table_sql};
 use crate::store::subscriptions::{decode_set, list_statement};
 
@@ -125,6 +128,29 @@ impl<'a> Survey<'a> {
     }
 }
 
+impl Store {
+    /// Returns the payloads of the last few events of `topics`, newest first. The query has no
+    /// deadline, because it can scan the outbox.
+    pub(crate) async fn newest_payloads(
+        &self,
+        topics: &TopicFilter,
+    ) -> Result<Vec<JsonText>, Error> {
+        let query = payloads_statement(&self.names, topics);
+        let store = self.clone().without_deadline();
+        store
+            .all(DURING, query, |row| row.try_get("", "payload"))
+            .await
+    }
+}
+
+fn payloads_statement(names: &TableNames, topics: &TopicFilter) -> Statement {
+    statement!(
+        names,
+        "SELECT o.payload FROM {outbox_table} AS o WHERE TRUE{topics} ORDER BY o.sequence DESC LIMIT 8",
+        topics = and_topics(names.backend, "o.", topics),
+    )
+}
+
 fn database_error(source: DbErr) -> Error {
     Error::database(DURING, source)
 }
@@ -203,6 +229,7 @@ mod tests {
         vec![
             tables_statement(names),
             recent_statement(names),
+            payloads_statement(names, &TopicFilter::of_patterns(&["shop.*"], &[])),
             undelivered_statement(names, &keys, IN_OUTBOX),
             undelivered_statement(names, &keys[..1], IN_SUBSCRIPTIONS),
         ]

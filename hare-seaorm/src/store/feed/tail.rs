@@ -11,9 +11,11 @@ use uuid::Uuid;
 
 use super::Visibility;
 use crate::error::Error;
+use crate::event::topics::TopicFilter;
 use crate::store::run::{Store, sequence};
 use crate::store::sql::clock::time_value;
 use crate::store::sql::table::TableNames;
+use crate::store::sql::topics::and_topics;
 use crate::store::sql::{Fragment, number, sql, statement};
 use crate::store::write::not_before;
 
@@ -54,6 +56,21 @@ impl Store {
             return Ok(None);
         }
         Ok(self.refs_down_from(sequence, 1).await?.pop())
+    }
+
+    /// Returns the newest unscheduled event of `topics` among the 10,000 sequences up to `last`.
+    pub(crate) async fn last_of_topics(
+        &self,
+        topics: &TopicFilter,
+        last: i64,
+    ) -> Result<Option<NumberedEvent>, Error> {
+        let statement = last_of_topics_statement(&self.names, topics, last);
+        self.optional(
+            "looking for the last event of some topics",
+            statement,
+            read_numbered_event,
+        )
+        .await
     }
 
     /// Returns the committed event with the highest sequence.
@@ -104,6 +121,19 @@ fn down_from_statement(names: &TableNames, max_sequence: i64, limit: u64) -> Sta
     )
 }
 
+fn last_of_topics_statement(names: &TableNames, topics: &TopicFilter, last: i64) -> Statement {
+    statement!(
+        names,
+        "SELECT o.sequence, o.id, o.created_at, {is_scheduled} FROM {table} AS o{by_primary}\
+         \nWHERE o.sequence BETWEEN {first} AND {last}{topics} AND ({due}) IS NULL ORDER BY o.sequence DESC LIMIT 1",
+        is_scheduled = is_scheduled(names.backend),
+        first = last - 10_000,
+        last,
+        topics = and_topics(names.backend, "o.", topics),
+        due = not_before::expression(names.backend, "o"),
+    )
+}
+
 fn created_before_statement(names: &TableNames, time: DateTimeUtc) -> Statement {
     statement!(
         names,
@@ -119,6 +149,7 @@ mod tests {
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         vec![
+            last_of_topics_statement(names, &TopicFilter::of_patterns(&["shop.*"], &[]), 7),
             down_from_statement(names, 7, 1),
             created_before_statement(names, DateTimeUtc::UNIX_EPOCH),
         ]

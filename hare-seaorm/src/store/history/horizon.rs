@@ -35,7 +35,7 @@ use crate::store::run::Store;
 use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::future_horizon::is_ahead;
 use crate::store::sql::table::{TableNames, quoted, table_ref};
-use crate::store::sql::topics::{and_topics, and_topics_indexed};
+use crate::store::sql::topics::and_topics_indexed;
 use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, in_sequences, max_list_len, sql, statement};
 
 const TABLE: &str = "hare_horizon";
@@ -118,8 +118,32 @@ pub(in crate::store) async fn raise(
 impl Store {
     /// Like [`read`], for the topics that match a filter.
     pub(crate) async fn horizon_of_topics(&self, topics: &TopicFilter) -> Result<Horizon, Error> {
-        let topics = and_topics(self.backend(), "", topics);
-        Executor::Store(self).read(&self.names, &topics).await
+        self.horizon_after(topics, None).await
+    }
+
+    /// Returns the horizon of `topics` if it is later than `since`, so that an unread event may have
+    /// been deleted. Call it after reading the events. It reads only the horizons after `since`.
+    pub(crate) async fn horizon_after(
+        &self,
+        topics: &TopicFilter,
+        since: Option<DateTimeUtc>,
+    ) -> Result<Horizon, Error> {
+        let condition = and_after(self.backend(), topics, since);
+        Executor::Store(self).read(&self.names, &condition).await
+    }
+
+    /// Returns whether the horizon of `topics` has reached `time`. It is fastest if that is the
+    /// horizon of one of the topics.
+    pub(crate) async fn has_horizon_reached(
+        &self,
+        topics: &TopicFilter,
+        time: DateTimeUtc,
+    ) -> Result<bool, Error> {
+        let query = |location: &Location| reached_statement(self.backend(), location, topics, time);
+        Ok(!Executor::Store(self)
+            .query(&self.names, query)
+            .await?
+            .is_empty())
     }
 
     /// Returns the latest of the horizons that are at least `age` old.
@@ -435,6 +459,29 @@ fn events_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     )
 }
 
+fn and_after(backend: DbBackend, topics: &TopicFilter, since: Option<DateTimeUtc>) -> Fragment {
+    let since = since.map(|since| time_value(backend, Some(since)));
+    let is_later = since.map_or_default(|since| sql!(" AND deleted_until > {since}", since));
+    Fragment::joined("", [is_later, and_topics_indexed(backend, "", topics)])
+}
+
+fn reached_statement(
+    backend: DbBackend,
+    location: &Location,
+    topics: &TopicFilter,
+    time: DateTimeUtc,
+) -> Statement {
+    sql!(
+        "SELECT 1 AS one FROM {horizon} WHERE outbox = {outbox} AND deleted_until >= {time}{topics}\
+         \nORDER BY deleted_until LIMIT 1",
+        horizon = location.table,
+        outbox = location.outbox,
+        time = time_value(backend, Some(time)),
+        topics = and_topics_indexed(backend, "", topics),
+    )
+    .into_statement(backend)
+}
+
 fn and_older_than(names: &TableNames, age: Duration) -> Fragment {
     sql!(" AND deleted_until <= {time}", time = names.before(age))
 }
@@ -511,11 +558,8 @@ mod tests {
         let mut statements = vec![
             events_statement(names, &[1, 3]),
             read_statement(backend, &location, &Fragment::default()),
-            read_statement(
-                backend,
-                &location,
-                &and_topics_indexed(backend, "", &filter),
-            ),
+            read_statement(backend, &location, &and_after(backend, &filter, Some(time))),
+            reached_statement(backend, &location, &filter, time),
             read_statement(backend, &location, &and_older_than(names, Duration::ZERO)),
             recent_statement(names, &location, Duration::ZERO, Some(time)),
             raise_statement(

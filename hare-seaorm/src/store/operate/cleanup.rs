@@ -14,7 +14,7 @@
 //! rescan the rows that remain in the index: rows of topics with a longer retention, and deleted
 //! rows that have not been vacuumed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::iter::zip;
 use std::time::Duration;
 
@@ -164,16 +164,25 @@ impl Store {
         }
         // A failure event commits with its dead letter, so this read must follow that of the batch.
         let awaited = self.awaited_sequences(protection).await?;
-        let (rows, deletable): (Vec<_>, Vec<_>) = zip(rows, events)
-            .filter(|(_, event)| !event.may_be_needed && !awaited.contains(&event.sequence))
-            .unzip();
+        let is_deletable = |it: &OldEvent| !it.may_be_needed && !awaited.contains(&it.sequence);
+        let deletable = events.iter().filter(|it| is_deletable(it));
+        let deletable = HashSet::from_iter(deletable.map(|event| event.sequence));
+        // Only an event with an ordering key is marked as expired.
+        let expiring = (events.iter()).filter(|it| is_deletable(it) || it.ordering_key.is_some());
+        let expiring = Vec::from_iter(expiring.map(|event| event.sequence).sorted().dedup());
+        if has_deliveries && !expiring.is_empty() {
+            let topics = rows.iter().filter_map(|row| row.try_get("", "topic").ok());
+            self.record_gaps(&expiring, &deletable, &topics.collect())
+                .await?;
+        }
+        let rows = zip(rows, &events).filter(|(_, event)| is_deletable(event));
         let mut times = TopicTimes::new();
-        add_events(&mut times, &rows);
+        add_events(&mut times, &Vec::from_iter(rows.map(|(row, _)| row)));
         self.raise_horizon(&times).await?;
 
         let batch = Batch {
             names: names.clone(),
-            deletable: deletable.iter().map(|event| event.sequence).collect(),
+            deletable,
             recheck: recheck_statement(names, filter, protection, &sequences, latest_time),
             sequences,
             has_deliveries,
@@ -283,7 +292,10 @@ fn count_statement(
 ) -> Statement {
     let mut conditions = vec![matches_filter(names, filter)];
     if protection == Protection::Subscriptions {
-        conditions.extend([is_unneeded(names), nobody_is_copying(names)]);
+        conditions.extend([
+            is_unneeded(names, filter.older_than),
+            nobody_is_copying(names),
+        ]);
     }
     statement!(
         names,
@@ -367,7 +379,7 @@ fn select_statement(
         sql!(
             "\n  AND (o.ordering_key IS NOT NULL AND {is_unexpired} OR {is_unneeded})",
             is_unexpired = expired::unexpired_condition(),
-            is_unneeded = is_unneeded(names),
+            is_unneeded = is_unneeded(names, filter.older_than),
         )
     });
     statement!(
@@ -390,7 +402,10 @@ fn batch_columns(names: &TableNames, filter: &CleanupFilter, protection: Protect
     let (may_be_needed, may_run) = match protection {
         Protection::None => (Fragment::text("FALSE"), Fragment::text("TRUE")),
         Protection::Subscriptions => (
-            sql!("NOT ({is_unneeded})", is_unneeded = is_unneeded(names)),
+            sql!(
+                "NOT ({is_unneeded})",
+                is_unneeded = is_unneeded(names, filter.older_than)
+            ),
             nobody_is_copying(names),
         ),
     };

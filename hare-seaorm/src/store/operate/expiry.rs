@@ -27,10 +27,10 @@ pub(super) struct OldEvent {
     pub(super) sequence: i64,
     /// `None` if it cannot be decoded, which must not stop the cleanup.
     pub(super) id: Option<Uuid>,
-    ordering_key: Option<String>,
+    pub(super) ordering_key: Option<String>,
     /// Whether a subscription may still need the event.
     pub(super) may_be_needed: bool,
-    /// Whether a new subscription is to copy the retained events.
+    /// Whether a subscription is still to copy retained or missed events.
     pub(super) is_suspended: bool,
 }
 

@@ -120,6 +120,20 @@ impl Store {
         };
         Ok(attempts.into_iter().filter_map(of_this_queue).collect())
     }
+
+    /// Returns the errors of the last `count` failed attempts of any event.
+    #[cfg(feature = "testing")]
+    pub(crate) async fn newest_errors(&self, count: usize) -> Result<Vec<String>, Error> {
+        let query = sql!(
+            "SELECT error FROM hare_attempt ORDER BY id DESC LIMIT {count}",
+            count = number(count)
+        );
+        let query = query.into_statement(self.backend());
+        self.all("reading failed attempts", query, |row| {
+            row.try_get("", "error")
+        })
+        .await
+    }
 }
 
 fn insert_statement(names: &TableNames, relay: &str, attempts: &[NewAttempt]) -> Statement {

@@ -67,7 +67,7 @@ impl Table {
             Self::Subscription => {
                 "id outbox name topics revision created_at served_at start_mode is_started \
                  start_position lease_token lease_until pending_copy disabled_at missed_since \
-                 discard_before disabled_reason recent_attempts"
+                 discard_before disabled_reason recent_attempts backfills has_gap"
             }
             Self::Delivery => return [&["subscription_id"][..], &DELIVERY_COLUMNS].concat(),
             Self::Schedule => {

@@ -8,7 +8,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 use super::records::conflict;
 use super::registry::new_revision;
 use super::retained;
-use super::retention::{is_dispatched_and_due_after, offered_at};
+use super::retention::{is_dispatched_and_due_after, is_scheduled, offered_at};
 use super::rows::{Purpose, batch_size, insert_statement, lock_first_events};
 use crate::error::Error;
 use crate::event::subscription::StoredSubscription;
@@ -42,8 +42,9 @@ pub(crate) struct PastEvent {
 pub(crate) enum PastState {
     /// It is not in the queue, and is within its retention or not due yet.
     Missed,
-    /// It is delivered, or it is not in the queue and has expired.
-    Finished,
+    /// It is not in the queue, and has expired.
+    Expired,
+    Delivered,
     /// It is pending, or a dead letter that blocks its key.
     HoldsKey,
     /// It is a dead letter that does not block its key.
@@ -157,6 +158,7 @@ fn decode(row: &QueryResult, stored: &StoredSubscription) -> Result<Option<PastE
     {
         return Ok(None);
     }
+    let is_missed_reminder = stored.missed_since.is_some() && row.try_get("", "is_scheduled")?;
     Ok(Some(PastEvent {
         sequence: event.sequence,
         topic: event.topic,
@@ -164,10 +166,11 @@ fn decode(row: &QueryResult, stored: &StoredSubscription) -> Result<Option<PastE
         created_at: row.try_get("", "created_at")?,
         offered_at: row.try_get("", "offered_at")?,
         state: match state {
-            None if row.try_get("", "is_unexpired")? => PastState::Missed,
+            None if row.try_get("", "is_unexpired")? || is_missed_reminder => PastState::Missed,
+            None => PastState::Expired,
             Some(HOLDS_KEY) => PastState::HoldsKey,
             Some(RELEASED_KEY) => PastState::ReleasedKey,
-            _ => PastState::Finished,
+            Some(_) => PastState::Delivered,
         },
         is_erased,
     }))
@@ -179,7 +182,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
         names,
         "SELECT {columns},\
          \n  o.ordering_key, o.created_at, o.published_at IS NOT NULL AS is_published,\
-         \n  {offered_at} AS offered_at,\
+         \n  {offered_at} AS offered_at, {is_scheduled} AS is_scheduled,\
          \n  ({is_unexpired} OR {is_due_later}) IS TRUE AS is_unexpired,\
          \n  (SELECT CASE WHEN d.published_at IS NOT NULL THEN 0\
          \n      WHEN d.dead_lettered_at IS NOT NULL AND d.releases_key THEN {released} ELSE {holds} END\
@@ -188,6 +191,7 @@ fn page_statement(names: &TableNames, id: i64, before: i64) -> Statement {
          \nFROM {outbox_table} AS o{by_primary} WHERE o.sequence < {before} ORDER BY o.sequence DESC LIMIT {limit}",
         columns = retained::columns(names.backend),
         offered_at = offered_at(names),
+        is_scheduled = is_scheduled(names),
         is_unexpired = expired::unexpired_condition(),
         is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
         released = Fragment::text(RELEASED_KEY.to_string()),

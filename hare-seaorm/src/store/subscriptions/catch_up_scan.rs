@@ -155,12 +155,10 @@ impl<'a> Scan<'a> {
                 return Ok(i64::MIN);
             };
             // The horizon is read after the page, so that it covers all events that the page lacks.
-            let deleted_until = match store.horizon_of_topics(&stored.topic_filter()).await? {
-                // A deleted event makes another outdated only if the subscription has received it.
-                Some(time) if stored.missed_since.is_some() => {
-                    Some(time).min(stored.recent.may_have_succeeded_until())
-                }
-                horizon => horizon,
+            // A disabled subscription has not received the later events that were deleted.
+            let deleted_until = match stored.missed_since {
+                Some(_) => None,
+                None => store.horizon_of_topics(&stored.topic_filter()).await?,
             };
             let plan = self.plan(page, deleted_until);
             if store
@@ -187,6 +185,11 @@ impl<'a> Scan<'a> {
         };
         for event in page {
             let is_wanted = self.is_wanted(&event);
+            let is_absent = matches!(event.state, PastState::Missed | PastState::Expired);
+            // After an enabling, only an event that was received can overtake a missed one.
+            if self.stored.missed_since.is_some() && is_absent && (!is_wanted || event.is_erased) {
+                continue;
+            }
             let mut is_outdated = false;
             if let Some(key) = &event.ordering_key {
                 let current = self.current_key(key);
@@ -211,7 +214,7 @@ impl<'a> Scan<'a> {
                 continue;
             }
             let is_queued = !event.is_erased
-                && matches!(event.state, PastState::Missed | PastState::Finished)
+                && (is_absent || event.state == PastState::Delivered)
                 && self.stored.matches(&event.topic)
                 && (self.request.includes_outdated || is_wanted && !is_outdated);
             if !is_wanted {

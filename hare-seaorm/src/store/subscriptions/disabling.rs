@@ -7,6 +7,7 @@
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, Statement};
 use uuid::Uuid;
 
+use super::gaps::expired_statement;
 use super::registry::{decode, new_revision, select_statement};
 use super::retained::write_lock_statement;
 use crate::error::Error;
@@ -96,7 +97,9 @@ async fn write(
         execute(update_statement(&names, id, &stored.recent, None)).await?;
         return Ok(reason.map_or(Recorded::Enabled, |_| Recorded::Overdue));
     };
-    execute(update_statement(&names, id, &stored.recent, Some(reason))).await?;
+    let expired = with_label(DURING, expired_statement(&names));
+    let disabling = Some((reason, db.query_one_raw(expired).await?.is_some()));
+    execute(update_statement(&names, id, &stored.recent, disabling)).await?;
     let notice = Notice {
         topic: DISABLED_TOPIC,
         payload: serde_json::json!(SubscriptionDisabled {
@@ -119,19 +122,21 @@ fn lock_statement(names: &TableNames, id: i64) -> Statement {
     select_statement(names, clause, " FOR UPDATE SKIP LOCKED")
 }
 
-/// Builds the `UPDATE` that stores `recent`, and disables the subscription if there is a `reason`.
+/// Builds the `UPDATE` that stores `recent`. With `disabling`, it disables the subscription for
+/// that reason, and stores whether it has a [gap](super::gaps).
 fn update_statement(
     names: &TableNames,
     id: i64,
     recent: &RecentAttempts,
-    reason: Option<DisableReason>,
+    disabling: Option<(DisableReason, bool)>,
 ) -> Statement {
-    let disable = |reason: DisableReason| {
+    let disable = |(reason, has_gap): (DisableReason, bool)| {
         table_sql!(
             names,
-            ", revision = {revision},\
+            ", revision = {revision}, has_gap = {has_gap},\
              \n  disabled_reason = {reason}, disabled_at = {now}, missed_since = {now}, discard_before = {now}",
             revision = new_revision(),
+            has_gap,
             reason = reason.as_str(),
         )
     };
@@ -139,7 +144,7 @@ fn update_statement(
         names,
         "UPDATE {subscription_table} SET recent_attempts = {recent}{disable}\nWHERE id = {id}",
         recent = serde_json::json!(recent).to_string(),
-        disable = reason.map_or_default(disable),
+        disable = disabling.map_or_default(disable),
         id,
     )
 }
@@ -155,7 +160,7 @@ mod tests {
             names,
             1,
             &RecentAttempts::default(),
-            Some(DisableReason::Gone)
+            Some((DisableReason::Gone, false))
         ),
     ]);
 }

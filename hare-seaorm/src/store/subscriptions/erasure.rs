@@ -62,7 +62,7 @@ fn needed_statement(names: &TableNames, events: &[EventRef]) -> Statement {
          \nWHERE {is_listed} AND (o.published_at IS NOT NULL AND {is_unneeded}\
          \n  AND {nobody_is_copying}) IS NOT TRUE",
         is_listed = RowFilter::ById(events).condition(names.backend, "o."),
-        is_unneeded = is_unneeded(names),
+        is_unneeded = is_unneeded(names, std::time::Duration::ZERO),
         nobody_is_copying = nobody_is_copying(names),
     )
 }

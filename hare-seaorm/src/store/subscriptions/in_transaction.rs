@@ -18,15 +18,16 @@ use super::registry::{
 };
 use super::retained::write_lock_statement;
 use super::scheduled::{PendingCopy, gained_topics};
-use super::start::{backfill_statement, cancel_statement};
+use super::start::{backfill_statement, backfills_statement, cancel_statement};
 use crate::connection::{Conn, Visibility};
 use crate::error::{ConfigError, Error};
+use crate::event::backfills::Backfills;
 use crate::event::disabling::{MissedEvents, RecentAttempts};
 use crate::event::subscription::{
     NewSubscription, STILL_COPYING, SWITCHING_BACK, Start, StoredSubscription, SubscriptionSet,
     about_subscription,
 };
-use crate::event::topics::{coverage, stored_patterns};
+use crate::event::topics::{coverage, quote, stored_patterns};
 use crate::store::row_security::{Command, Table, require_rows};
 use crate::store::run::Store;
 use crate::store::run::caller::Caller;
@@ -36,6 +37,9 @@ use crate::store::sql::{Fragment, sql, statement, table_sql};
 
 pub(crate) const DURING: &str = "changing a subscription";
 
+const PAST_RETENTION: &str = "some are past their retention; to send the rest, enable it with \
+    `MissedEvents::SendRetained` or `--send-retained`";
+
 #[derive(Clone)]
 pub(crate) enum Change {
     /// The subscriptions, and the abandoned topics.
@@ -44,6 +48,7 @@ pub(crate) enum Change {
     Enable(String, MissedEvents),
     Backfill(String),
     CancelBackfill(String),
+    DismissBackfill(String),
     Remove(String),
 }
 
@@ -116,7 +121,8 @@ impl<'a> Registry<'a> {
     }
 
     /// Applies `change`. Returns false if the first subscription to create exists, the one to
-    /// enable is not disabled, there is no backfill to cancel, or the one to remove does not exist.
+    /// enable is not disabled, there is no backfill to cancel or dismiss, or the one to remove does
+    /// not exist.
     pub(crate) async fn apply(&self, change: Change) -> Result<bool, DbErr> {
         match change {
             Change::Create(wanted, _) => return self.create(&wanted).await,
@@ -124,6 +130,7 @@ impl<'a> Registry<'a> {
             Change::Enable(name, missed) => return self.enable(&name, missed).await,
             Change::Backfill(name) => self.backfill(&name).await?,
             Change::CancelBackfill(name) => return self.cancel_backfill(&name).await,
+            Change::DismissBackfill(name) => return self.dismiss_backfill(&name).await,
             Change::Remove(name) => {
                 let Some(stored) = self.lock(&name, true).await? else {
                     return Ok(false);
@@ -180,6 +187,7 @@ impl<'a> Registry<'a> {
             stored.revision,
             topics,
             copy,
+            None,
             discards,
         );
         self.change(stored.id, change).await
@@ -189,6 +197,10 @@ impl<'a> Registry<'a> {
         let stored = &self.require(name).await?;
         if stored.disabled.is_none() {
             return Ok(false);
+        }
+        if stored.has_gap && missed == MissedEvents::Send {
+            let action = format!("send all missed events of the subscription {}", quote(name));
+            return Err(Error::cannot(action, PAST_RETENTION).into());
         }
         let copy = self.copy_of(&stored.patterns()).including(stored)?;
         let recent = stored.recent.restarted(self.now);
@@ -207,17 +219,43 @@ impl<'a> Registry<'a> {
             let problem = "it is still getting its retained or missed events: wait for that";
             return Err(refusal(about_subscription(name, problem)));
         }
-        let change = backfill_statement(self.names, stored.id);
-        self.change(stored.id, change).await
+        let mut backfills = stored.backfills.clone();
+        if stored.is_backfilling() {
+            backfills.pending.append(&mut backfills.running);
+        } else if stored.start != Start::Backfill {
+            // The new `start_mode` must not look like a first start with `Start::Backfill`.
+            backfills.known.get_or_insert_default();
+        }
+        backfills.is_cancelled = false;
+        let (id, backfills) = (stored.id, backfills.begun());
+        let change = backfill_statement(self.names, id, stored.revision, None, &backfills);
+        self.change(id, change).await
     }
 
     async fn cancel_backfill(&self, name: &str) -> Result<bool, DbErr> {
         let stored = &self.require(name).await?;
         if stored.is_backfilling() {
-            let change = cancel_statement(self.names, stored.id);
-            self.change(stored.id, change).await?;
+            let cancel = cancel_statement(self.names, stored.id);
+            self.caller.execute(cancel).await?;
+        } else if stored.backfills.pending.is_empty() {
+            return Ok(false);
         }
-        Ok(stored.is_backfilling())
+        let backfills = Backfills {
+            known: stored.backfills.known.clone(),
+            is_cancelled: true,
+            ..Backfills::default()
+        };
+        let change = backfills_statement(self.names, stored.id, &backfills);
+        self.change(stored.id, change).await.map(|()| true)
+    }
+
+    async fn dismiss_backfill(&self, name: &str) -> Result<bool, DbErr> {
+        let mut stored = self.require(name).await?;
+        if !std::mem::take(&mut stored.backfills.is_cancelled) {
+            return Ok(false);
+        }
+        let change = backfills_statement(self.names, stored.id, &stored.backfills);
+        self.change(stored.id, change).await.map(|()| true)
     }
 
     fn copy_of(&self, topics: &[String]) -> PendingCopy {
@@ -384,7 +422,8 @@ fn enable_statement(
         "UPDATE {subscription_table} SET disabled_at = NULL, disabled_reason = NULL, {start},\
          \n  recent_attempts = {recent}, pending_copy = {copy}, revision = {revision} WHERE id = {id}",
         start = Fragment::text(match missed {
-            MissedEvents::Send => "is_started = FALSE, lease_until = NULL",
+            MissedEvents::Send | MissedEvents::SendRetained =>
+                "is_started = FALSE, lease_until = NULL",
             MissedEvents::Skip => "missed_since = NULL",
         }),
         recent = serde_json::json!(recent).to_string(),

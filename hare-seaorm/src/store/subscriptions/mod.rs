@@ -11,6 +11,7 @@
 //! | `records` | Rename subscriptions, and record a change or a removal |
 //! | `in_transaction` | Add, change, enable and remove subscriptions in a transaction |
 //! | `disabling` | Record a subscription's attempts, and disable it |
+//! | `gaps` | Record that its missed events are past their retention |
 //! | `discard` | Delete a subscription's undelivered rows |
 //! | `switch_back` | Return undelivered events to the outbox |
 //! | `dispatch` | Copy events from the outbox to `hare_delivery` |
@@ -22,6 +23,7 @@
 //! | `catch_up_scan` | Choose those of them that keep each key in order |
 //! | `rows` | Insert rows into `hare_delivery`, for dispatches and copies |
 //! | `resend` | Make a delivered row pending again |
+//! | `late_sends` | Do that for the rows that a late send may have followed |
 //! | `start` | Track a new subscription's retained events or backfill |
 //! | `overview` | Read the state of all subscriptions at once |
 //! | `awaited` | Find the events that a subscription has yet to handle |
@@ -38,7 +40,9 @@ mod discard;
 mod dispatch;
 mod due_later;
 pub(crate) mod erasure;
+mod gaps;
 pub(crate) mod in_transaction;
+mod late_sends;
 #[cfg(feature = "dashboard")]
 pub(crate) mod listing;
 mod overview;

@@ -14,6 +14,7 @@ use sea_orm::{ConnectionTrait, DbBackend, DbErr, QueryResult, Statement};
 
 use super::due_later::time;
 use crate::error::Error;
+use crate::event::backfills::Backfills;
 use crate::event::disabling::Disabled;
 use crate::event::failure::add_failure_aliases;
 use crate::event::subscription::{
@@ -36,7 +37,8 @@ pub(super) const COLUMNS: &str =
 
 /// The columns of the subscription `s` that [`decode`] reads.
 const DECODED_COLUMNS: &str = "s.id, s.name, s.topics, s.start_mode, s.is_started, s.start_position, s.revision, s.created_at,\
-    \n  s.pending_copy, s.discard_before, s.disabled_at, s.disabled_reason, s.missed_since, s.recent_attempts";
+    \n  s.pending_copy, s.discard_before, s.disabled_at, s.disabled_reason, s.missed_since, s.recent_attempts,\
+    \n  s.backfills, s.has_gap";
 
 impl Store {
     /// Returns the subscriptions of this outbox.
@@ -111,8 +113,15 @@ impl Store {
         stored: &StoredSubscription,
         topics: &[String],
     ) -> Result<(), Error> {
-        let statement =
-            topics_statement(&self.names, stored.id, stored.revision, topics, None, false);
+        let statement = topics_statement(
+            &self.names,
+            stored.id,
+            stored.revision,
+            topics,
+            None,
+            None,
+            false,
+        );
         self.execute("changing a subscription", statement)
             .await
             .map(drop)
@@ -237,6 +246,7 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         (None, _) => None,
     };
     let recent = serde_json::from_str(text("recent_attempts")?.as_deref().unwrap_or("{}"));
+    let backfills = serde_json::from_str(text("backfills")?.as_deref().unwrap_or("{}"));
     Ok(StoredSubscription {
         id: row.try_get("", "id")?,
         former_names: Vec::new(),
@@ -250,6 +260,8 @@ pub(super) fn decode(row: &QueryResult) -> Result<StoredSubscription, DbErr> {
         disabled,
         missed_since: row.try_get("", "missed_since")?,
         recent: recent.map_err(|_| invalid("recent_attempts"))?,
+        backfills: backfills.map_err(|_| invalid("backfills"))?,
+        has_gap: row.try_get::<Option<bool>>("", "has_gap")? == Some(true),
         revision: row.try_get("", "revision")?,
         created_at: row.try_get("", "created_at")?,
         name: name.into(),
@@ -389,6 +401,7 @@ pub(super) fn topics_statement(
     revision: i64,
     topics: &[String],
     copy: Option<String>,
+    backfills: Option<&Backfills>,
     discards: bool,
 ) -> Statement {
     let never = time(names, DateTimeUtc::UNIX_EPOCH);
@@ -398,7 +411,7 @@ pub(super) fn topics_statement(
     );
     statement!(
         names,
-        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}{copy}{discard}\
+        "UPDATE {subscription_table} SET topics = {topics}, revision = {new_revision}{copy}{backfills}{discard}\
          \nWHERE id = {id} AND revision = {revision}",
         discard = if discards {
             discard
@@ -406,6 +419,7 @@ pub(super) fn topics_statement(
             Fragment::default()
         },
         copy = copy.map_or_default(|copy| sql!(", pending_copy = {copy}", copy)),
+        backfills = backfills.map_or_default(|it| sql!(", backfills = {text}", text = it.text())),
         topics = serde_json::json!(topics).to_string(),
         new_revision = new_revision(),
         id,
@@ -433,7 +447,15 @@ mod tests {
             handlers_statement(names),
             lock_statement(names, &[1, 3]),
             any_statement(names),
-            topics_statement(names, 1, 2, &new.topics, Some(String::new()), true),
+            topics_statement(
+                names,
+                1,
+                2,
+                &new.topics,
+                Some(String::new()),
+                Some(&Backfills::default()),
+                true,
+            ),
             insert_statement(names, &[new], 1, &HashMap::from([(1, String::new())])),
             claim_columns(names, &reference).into_statement(names.backend),
         ]

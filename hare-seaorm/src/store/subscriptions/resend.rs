@@ -67,7 +67,7 @@ async fn write(
     }
     let query = events_statement(&names, &sequences, &Fragment::text("TRUE"));
     let found = all(db, with_label(DURING, query), decode).await?.pop();
-    let reset = reset_statement(&names, event);
+    let reset = reset_statement(&names, &[event]);
     Ok(match found {
         None => Resend::NotFound,
         Some((_, true)) => Resend::Erased,
@@ -91,12 +91,12 @@ fn later_statement(names: &TableNames, sequence: i64, key: &str) -> Statement {
 
 /// Builds the `UPDATE` that makes a delivered row pending. As for a retry, the due time makes every
 /// claim find it. The claim that it counts keeps a cancellation from taking it for unsent.
-fn reset_statement(names: &TableNames, event: EventRef) -> Statement {
+pub(super) fn reset_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     statement!(
         names,
         "UPDATE {table}{by_primary} SET published_at = NULL, attempts = 0, last_error = NULL, claims = 1, next_attempt_at = {now}\
          \nWHERE {scope}{is_listed} AND {is_delivered}",
-        is_listed = RowFilter::ById(&[event]).condition(names.backend, ""),
+        is_listed = RowFilter::ById(events).condition(names.backend, ""),
         is_delivered = unindexed(names.backend, &Fragment::text("published_at IS NOT NULL")),
     )
 }
@@ -112,7 +112,7 @@ mod tests {
         };
         vec![
             later_statement(names, 1, "key"),
-            reset_statement(names, event),
+            reset_statement(names, &[event]),
         ]
     });
 }

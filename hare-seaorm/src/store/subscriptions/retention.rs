@@ -1,14 +1,16 @@
 //! Makes a cleanup keep the events that subscriptions need, and delete the rows of the others.
 //!
 //! Invariant: an event stays in the outbox while it is pending or a dead letter in any
-//! subscription, and while a new subscription is still to copy events. A scheduled event also stays
-//! until it is due, for later subscriptions. Tested in `tests/subscriptions/`.
+//! subscription, and while a new or enabled subscription is still to copy events. The retention of
+//! a scheduled event starts when it is due. Tested in `tests/subscriptions/`.
 //!
 //! An event that is kept beyond its retention is marked as *expired*, by `releases_key`, together
 //! with the deletion of the other events of its key (`store/operate/expiry.rs`). Replays and new
 //! subscriptions treat it as deleted, because it would leave their consumer with an outdated state.
 //! New subscriptions still get an event that is not due yet. Tested in
 //! `tests/subscriptions/replays.rs`.
+
+use std::time::Duration;
 
 use sea_orm::{DbBackend, Statement};
 use uuid::Uuid;
@@ -51,6 +53,12 @@ pub(super) fn is_due_after(names: &TableNames, time: &Fragment) -> Fragment {
     )
 }
 
+/// Returns the condition that the event `o` was dispatched before it was due.
+pub(super) fn is_scheduled(names: &TableNames) -> Fragment {
+    let is_due_later = is_due_after(names, &Fragment::text("o.published_at"));
+    sql!("(({is_due_later}) IS TRUE)", is_due_later)
+}
+
 /// Returns an expression for when the event `o` was dispatched, or for its due time if that is
 /// later.
 pub(super) fn offered_at(names: &TableNames) -> Fragment {
@@ -69,12 +77,12 @@ pub(super) fn is_dispatched_and_due_after(names: &TableNames, time: &Fragment) -
     )
 }
 
-/// Returns the condition that the event `o` has been due, and is undelivered in no subscription.
-/// A pending copy may need any event that has a due time.
+/// Returns the condition that the event `o` has been due for `age`, and is undelivered in no
+/// subscription. A pending copy may need any event that has a due time.
 ///
 /// A removed subscription can leave rows behind, which do not count. The scalar subquery costs
 /// one lookup per event, whereas `NOT EXISTS` could become a scan of all of `hare_delivery`.
-pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
+pub(in crate::store) fn is_unneeded(names: &TableNames, age: Duration) -> Fragment {
     let is_needed = table_sql!(
         names,
         "d.id = o.id AND d.published_at IS NULL\
@@ -85,17 +93,17 @@ pub(in crate::store) fn is_unneeded(names: &TableNames) -> Fragment {
         "{is_due_later} IS NOT TRUE AND (o.next_attempt_at IS NULL OR NOT EXISTS (\
          \n    SELECT 1 FROM {subscription_table} AS s WHERE s.outbox = {outbox_key} AND s.pending_copy IS NOT NULL))\
          \n  AND (SELECT 1 FROM {delivery_table} AS d{by_primary} WHERE d.sequence = o.sequence AND {is_needed} LIMIT 1) IS NULL",
-        is_due_later = is_dispatched_and_due_after(names, &table_sql!(names, "{now}")),
+        is_due_later = is_dispatched_and_due_after(names, &names.before(age)),
         is_needed = unindexed(names.backend, &is_needed),
     )
 }
 
-/// Returns the condition that no subscription is still to copy the retained events.
+/// Returns the condition that no subscription is still to copy retained or missed events.
 pub(in crate::store) fn nobody_is_copying(names: &TableNames) -> Fragment {
     table_sql!(
         names,
         "NOT EXISTS (SELECT 1 FROM {subscription_table} AS s\
-         \n    WHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started)",
+         \n    WHERE s.outbox = {outbox_key} AND NOT s.is_started AND (s.start_mode = 'retained' OR s.missed_since IS NOT NULL))",
     )
 }
 
@@ -137,7 +145,7 @@ mod tests {
     use super::*;
 
     reviewed_sql!(|names| vec![
-        is_unneeded(names).into_statement(names.backend),
+        is_unneeded(names, Duration::ZERO).into_statement(names.backend),
         nobody_is_copying(names).into_statement(names.backend),
         unknown_subscriber_statement(names, &[1, 3]),
         orphans_statement(names, &[1, 3], &[]),

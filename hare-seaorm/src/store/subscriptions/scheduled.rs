@@ -28,6 +28,7 @@ use super::retention::{is_dispatched_and_due_after, is_due_after};
 use super::rows::{batch_size, lock_first_events};
 use super::start::position_conflict;
 use crate::error::Error;
+use crate::event::backfills::Backfills;
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, SubscriptionSet, about_subscription,
 };
@@ -155,8 +156,9 @@ impl Store {
         Ok(first_id..first_id + i64::try_from(subscriptions.len()).unwrap_or(0))
     }
 
-    /// Gives `stored` these `topics`, and adds the scheduled events of those that are new. The
-    /// topics stay if `stored` has changed since it was read. It must have no pending copy.
+    /// Gives `stored` these `topics` and `backfills`, and adds the scheduled events of new topics.
+    /// Nothing changes if `stored` has changed since it was read. To gain topics, it must have no
+    /// pending copy.
     ///
     /// # Cancel safety
     /// If cancelled after the change, a relay finishes the copy.
@@ -164,13 +166,23 @@ impl Store {
         &self,
         stored: &StoredSubscription,
         topics: &[String],
+        backfills: &Backfills,
         idle_timeout: Duration,
     ) -> Result<(), Error> {
         let gained = gained_topics(stored, topics);
         let gains = HashMap::from_iter((!gained.is_empty()).then_some((stored.id, gained)));
         let update = |copies: HashMap<i64, String>| {
             let copy = copies.into_values().next();
-            topics_statement(&self.names, stored.id, stored.revision, topics, copy, false)
+            let (id, revision) = (stored.id, stored.revision);
+            topics_statement(
+                &self.names,
+                id,
+                revision,
+                topics,
+                copy,
+                Some(backfills),
+                false,
+            )
         };
         self.change_and_copy("changing a subscription", gains, idle_timeout, update)
             .await

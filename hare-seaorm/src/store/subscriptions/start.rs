@@ -12,7 +12,8 @@ use uuid::Uuid;
 
 use super::registry::new_revision;
 use crate::error::Error;
-use crate::event::subscription::Start;
+use crate::event::backfills::Backfills;
+use crate::event::subscription::{Start, StoredSubscription};
 use crate::store::run::{Store, with_label};
 use crate::store::sql::conventions::subscription::{FAILED_TOKEN, started_at_assignment};
 use crate::store::sql::table::TableNames;
@@ -31,6 +32,19 @@ impl Store {
     ) -> Result<bool, Error> {
         let statement = lease_statement(&self.names, id, token, lease);
         Ok(self.execute(DURING, statement).await? > 0)
+    }
+
+    /// Begins the backfill that a deploy has requested, at `position`. Returns false if the
+    /// subscription has changed since `stored` was read.
+    pub(crate) async fn begin_backfill(
+        &self,
+        stored: &StoredSubscription,
+        position: String,
+    ) -> Result<bool, Error> {
+        let (id, backfills) = (stored.id, stored.backfills.clone().begun());
+        let begin =
+            backfill_statement(&self.names, id, stored.revision, Some(position), &backfills);
+        Ok(self.execute(DURING, begin).await? > 0)
     }
 
     /// Returns the saved position, if there is one.
@@ -184,14 +198,35 @@ fn fail_statement(names: &TableNames, id: i64, token: Uuid) -> Statement {
     )
 }
 
-/// Builds the `UPDATE` that requests a backfill from the first row. It revokes the lease, so a
-/// running backfill can neither save its position nor finish.
-pub(super) fn backfill_statement(names: &TableNames, id: i64) -> Statement {
+/// Builds the `UPDATE` that begins a backfill at `position`, or else at the first row. It revokes
+/// the lease, so a running backfill can neither save its position nor finish.
+pub(super) fn backfill_statement(
+    names: &TableNames,
+    id: i64,
+    revision: i64,
+    position: Option<String>,
+    backfills: &Backfills,
+) -> Statement {
     statement!(
         names,
-        "UPDATE {subscription_table} SET start_mode = {start}, is_started = FALSE, revision = {revision},\
-         \n  start_position = NULL, lease_token = NULL, lease_until = NULL WHERE id = {id}",
+        "UPDATE {subscription_table} SET start_mode = {start}, is_started = FALSE, revision = {new},\
+         \n  start_position = {position}, backfills = {backfills}, lease_token = NULL, lease_until = NULL\
+         \nWHERE id = {id} AND revision = {revision}",
         start = Start::Backfill.as_str(),
+        new = new_revision(),
+        position,
+        backfills = backfills.text(),
+        id,
+        revision,
+    )
+}
+
+/// Builds the `UPDATE` that only stores `backfills`.
+pub(super) fn backfills_statement(names: &TableNames, id: i64, backfills: &Backfills) -> Statement {
+    statement!(
+        names,
+        "UPDATE {subscription_table} SET backfills = {backfills}, revision = {revision} WHERE id = {id}",
+        backfills = backfills.text(),
         revision = new_revision(),
         id,
     )
@@ -233,7 +268,8 @@ mod tests {
         renew_statement(names, 1, Uuid::nil(), None),
         finish_statement(names, 1, Uuid::nil(), "7"),
         fail_statement(names, 1, Uuid::nil()),
-        backfill_statement(names, 1),
+        backfill_statement(names, 1, 2, None, &Backfills::default()),
+        backfills_statement(names, 1, &Backfills::default()),
         cancel_statement(names, 1),
     ]);
 }

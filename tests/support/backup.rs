@@ -1,9 +1,10 @@
 //! Backs up the library's tables, and restores them while relays keep their state.
 
-use hare_seaorm_tests::{Backend, TestDb};
 use sea_orm::{ConnectionTrait, TransactionTrait};
 
-pub(super) const TABLES: [&str; 6] = [
+use crate::{Backend, TestDb};
+
+const TABLES: [&str; 6] = [
     "hare_outbox",
     "hare_delivery",
     "hare_subscription",
@@ -12,29 +13,50 @@ pub(super) const TABLES: [&str; 6] = [
     "hare_schedule",
 ];
 
-/// Copies of the [`TABLES`] in the same database.
-pub(super) struct Backup<'t>(&'t TestDb);
+/// Copies of the library's tables in the same database.
+#[derive(Debug)]
+pub struct Backup<'t> {
+    t: &'t TestDb,
+    /// Parents come before their children.
+    tables: Vec<&'static str>,
+}
 
 impl<'t> Backup<'t> {
-    pub(super) async fn take(t: &'t TestDb) -> Self {
-        for table in TABLES {
+    pub async fn take(t: &'t TestDb) -> Self {
+        Self::including(t, &[]).await
+    }
+
+    /// Like [`take`](Self::take), and also copies these tables of the application.
+    pub async fn including(t: &'t TestDb, others: &[&'static str]) -> Self {
+        let tables = [&TABLES, others].concat();
+        for table in &tables {
             t.execute(&format!(
                 "CREATE TABLE copy_{table} AS SELECT * FROM {table}"
             ))
             .await;
         }
-        Self(t)
+        Self { t, tables }
     }
 
     /// Replaces the copies with the current rows.
-    pub(super) async fn renew(&self) {
+    pub async fn renew(&self) {
         self.copy("", "copy_").await;
     }
 
+    /// Empties the tables and their copies, and resets the sequences.
+    pub async fn clear(&self) {
+        let deletes = self
+            .tables
+            .iter()
+            .map(|it| format!("DELETE FROM copy_{it}"));
+        self.t.execute(&Vec::from_iter(deletes).join("; ")).await;
+        self.restore().await;
+    }
+
     /// Restores the rows, so that the next sequences and ids are those of the lost rows.
-    pub(super) async fn restore(&self) {
+    pub async fn restore(&self) {
         self.copy("copy_", "").await;
-        let t = self.0;
+        let t = self.t;
         for (table, column) in [("hare_outbox", "sequence"), ("hare_subscription", "id")] {
             let last = format!("(SELECT COALESCE(MAX({column}), 0) FROM {table})");
             t.execute(&match t.backend {
@@ -54,12 +76,12 @@ impl<'t> Backup<'t> {
 
     /// Replaces the rows of the tables with the prefix `to`.
     async fn copy(&self, from: &str, to: &str) {
-        let script = TABLES.map(|table| {
+        let script = self.tables.iter().map(|table| {
             format!("DELETE FROM {to}{table}; INSERT INTO {to}{table} SELECT * FROM {from}{table}")
         });
-        let transaction = self.0.db.begin().await.unwrap();
+        let transaction = self.t.db.begin().await.unwrap();
         transaction
-            .execute_unprepared(&script.join("; "))
+            .execute_unprepared(&Vec::from_iter(script).join("; "))
             .await
             .unwrap();
         transaction.commit().await.unwrap();
