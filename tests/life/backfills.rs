@@ -98,7 +98,8 @@ async fn a_process_without_the_entity_neither_begins_nor_ends_its_backfill(firm:
     let run = async || firm.run(&[ACCOUNTS], Start::Backfill).await;
     assert_eq!(run().await, "account");
     let request = async |state: &str| {
-        let state = format!(r#"{{"known":["firm.Account"],"{state}":["firm.Refund"]}}"#);
+        let state =
+            format!(r#"{{"known":["firm.Account","firm.Refund"],"{state}":["firm.Refund"]}}"#);
         let update = format!("UPDATE hare_subscription SET backfills = '{state}'");
         firm.t.execute(&update).await;
     };
@@ -118,6 +119,9 @@ async fn a_process_without_the_entity_neither_begins_nor_ends_its_backfill(firm:
     assert!(admin.cancel_backfill("copy").await.unwrap());
     admin.backfill_subscription("copy").await.unwrap();
     assert_eq!(run().await, "account");
+    // The next deploy of the new version requests it again.
+    let remembered = "hare_subscription WHERE backfills LIKE '%Refund%'";
+    assert_eq!(firm.t.count(remembered).await, 0);
 }
 
 #[on_every_backend]

@@ -1,11 +1,13 @@
 //! A relay that is suspended beyond its lease, and finishes its call after the takeover.
 
+use std::time::Duration;
+
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{DeliveryError, MemoryDelivery};
-use hare_seaorm_tests::bench::{MINUTE, manual_delivery, manual_handler, sequences};
+use hare_seaorm::{DeliveryError, MemoryDelivery, Retention};
+use hare_seaorm_tests::bench::{MINUTE, manual_delivery, manual_handler, sequences, write};
 use hare_seaorm_tests::consumers::Mode;
 use hare_seaorm_tests::subscriptions::{flush, taken};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 
 /// Returns a clock at which the leases of a test's other relays have expired.
 fn later() -> TestClock {
@@ -72,5 +74,28 @@ async fn a_later_event_that_is_in_flight_is_sent_again(t: TestDb) {
         clock.advance(61 * MINUTE);
         flush(&successor).await;
         assert_eq!(taken(&receiver), last);
+    }
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn nothing_is_repeated_if_the_last_event_of_the_key_may_be_deleted(t: TestDb) {
+    let queue = Mode::Direct.queue(&t).await;
+    for (deleted, repeated) in [("mail.sent", 2), ("shop.deleted", 0)] {
+        write(&t, "shop.inserted", Some(deleted)).await;
+        let (delivery, mut sends) = manual_handler();
+        let suspended = queue.relay(delivery);
+        let polling = tokio::spawn(async move { suspended.poll_once().await });
+        let call = sends.next().await;
+
+        write(&t, "shop.updated", Some(deleted)).await;
+        write(&t, "shop.deleted", Some(deleted)).await;
+        write(&t, "mail.sent", None).await;
+        let receiver = MemoryDelivery::new();
+        let other = queue.relay(receiver.clone()).clock(later());
+        let other = other.topic_retention(deleted, Retention::new().published(Duration::ZERO));
+        assert_eq!(flush(&other).await.delivered, 4);
+        call.accept();
+        within(polling).await.unwrap().unwrap();
+        assert_eq!(flush(&other).await.delivered, repeated);
     }
 }

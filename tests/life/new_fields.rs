@@ -4,12 +4,13 @@ use std::sync::{Arc, Mutex};
 
 use hare_seaorm::inbox::ChangeDelivery;
 use hare_seaorm::testing::{self, TestClock};
-use hare_seaorm::{EntityChange, Error, PartialChange, Subscription, Transaction};
-use hare_seaorm_tests::bench::relay;
+use hare_seaorm::{EntityChange, Error, OutboxMessage, PartialChange, Subscription, Transaction};
+use hare_seaorm_tests::bench::{relay, write_messages};
 use hare_seaorm_tests::role::Role;
 use hare_seaorm_tests::subscriptions::{assert_error, clean_up, empty_relay, flush};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::DbErr;
+use serde_json::json;
 
 use crate::firm::{account, create_tables, old_account, save_new, save_old};
 
@@ -109,6 +110,48 @@ async fn an_event_gets_no_later_value_while_its_neighbours_are_stored(t: TestDb)
     let search = relay.subscription("search").await.unwrap();
     search.replay().await.unwrap();
     assert_eq!(seen.take().join(", "), expected);
+}
+
+#[on_backends(sqlite)]
+async fn an_event_gets_neither_a_cleared_value_nor_that_of_another_row(t: TestDb) {
+    let (db, seen) = (create_tables(&t).await, Seen::default());
+    let relay = empty_relay(&t.db).subscribe(seen.subscription("search"));
+    save_new(&db, 1, "a", Some("east")).await;
+    save_old(&db, 1, "b").await;
+    save_new(&db, 1, "c", None).await;
+    flush(&relay).await;
+    assert_eq!(seen.take().join(", "), "a east, b east, c -");
+
+    t.execute("INSERT INTO account VALUES (2, 'd', NULL)").await;
+    save_old(&db, 2, "e").await;
+    let delete = old_account::Entity::delete_by_id(2);
+    delete.exec(&db).await.unwrap();
+    save_new(&db, 2, "f", Some("secret")).await;
+    flush(&relay).await;
+    assert_eq!(seen.take().join(", "), "e -, e -, f secret");
+}
+
+#[on_backends(sqlite)]
+async fn a_null_that_an_upcast_converts_stays_null(t: TestDb) {
+    let (_, seen) = (create_tables(&t).await, Seen::default());
+    let row = |status: &str, town: Option<&str>| json!({"id": 1, "status": status, "town": town});
+    let towns = [None, Some("east"), None, Some("west")];
+    for (towns, status) in towns.windows(2).zip(["a", "b", "c"]) {
+        let change = json!({
+            "model": "firm.Account", "operation": "update", "pk": 1, "changed": ["town"],
+            "before": row(status, towns[0]), "after": row(status, towns[1]),
+            "occurred_at": "2026-01-01T00:00:00Z",
+        });
+        let message = OutboxMessage::new("firm.account.updated", &change).unwrap();
+        write_messages(&t, [message.ordering_key("firm.Account:1")]).await;
+    }
+    t.execute("INSERT INTO account VALUES (1, 'c', 'west')")
+        .await;
+    let subscription = seen.subscription("search").upcast(|row| {
+        row["branch"] = row.as_object_mut().unwrap().remove("town").unwrap();
+    });
+    flush(&empty_relay(&t.db).subscribe(subscription)).await;
+    assert_eq!(seen.take().join(", "), "a east, b -, c west");
 }
 
 #[on_backends(sqlite)]

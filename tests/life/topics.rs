@@ -120,4 +120,32 @@ async fn another_service_can_have_an_entity_of_the_same_name(t: TestDb) {
     flush(&empty_relay(&t.db).subscribe(import)).await;
     lend(&t, json!({"id": 1, "cents": 500})).await;
     start(&t, &["lending.loan.*", "lending.*"]).await.unwrap();
+
+    // Its events expire, after this service has had a loan of its own.
+    write(&t, "hare-seaorm-tests.loan.inserted", None).await;
+    let clock = TestClock::new();
+    let (relay, _) = relay_of(&t, "search", &["lending.loan.*", "lending.*"]);
+    admin(&t).remove_subscription("import").await.unwrap();
+    flush(&relay.clock(clock.clone())).await;
+    assert_eq!(clean_up(&t, &clock).await, 2);
+    start(&t, &["lending.loan.*"]).await.unwrap();
+}
+
+#[on_backends(sqlite)]
+async fn a_mistake_of_a_customer_keeps_no_relay_from_starting(t: TestDb) {
+    let admin = admin(&t);
+    let topics = ["acme.loan.created", "firm.invoice_line.*"];
+    admin
+        .create_subscription("hook")
+        .topics(topics)
+        .await
+        .unwrap();
+    let serve = |name: &str| Subscription::new(name, MemoryDelivery::new());
+    flush(&empty_relay(&t.db).serve_subscriptions("hook", serve)).await;
+}
+
+#[on_backends(sqlite)]
+async fn a_move_that_also_adds_a_field_is_refused(t: TestDb) {
+    lend(&t, json!({"id": 1})).await;
+    assert_error(start(&t, &["lending.loan.*"]).await, &MOVED);
 }

@@ -39,8 +39,11 @@ fn invoice_entry(id: i32, row: Option<&invoice::Model>) -> Entry {
     (Key::Invoice(id), row.map(|it| json!({"status": it.status})))
 }
 
+const VERSION: u32 = 1; // raise it when you change an entry or add an entity
+
 #[derive(Default, Serialize, Deserialize)]
 struct Place {
+    version: u32,
     position: String,
     loaded: Option<Key>, // the last row of an unfinished load
 }
@@ -84,6 +87,9 @@ async fn read(app: &App, tenant: Option<i32>, place: Place) -> Result<Page> {
         next: place,
         status: PullStatus::More,
     };
+    if page.next.version != VERSION {
+        page.next = Place::default();
+    }
     if let Some(after) = page.next.loaded {
         load(app, tenant, after, &mut page).await?;
         return Ok(page);
@@ -112,8 +118,8 @@ async fn read(app: &App, tenant: Option<i32>, place: Place) -> Result<Page> {
             (page.next.position, page.status) = (position, status);
         }
         Pulled::Reload { position, .. } => {
-            let loaded = Some(Key::Customer(0)); // below all ids
-            (page.reset, page.next) = (true, Place { position, loaded });
+            (page.reset, page.next.version, page.next.position) = (true, VERSION, position);
+            page.next.loaded = Some(Key::Customer(0)); // below all ids
         }
     }
     Ok(page)

@@ -283,6 +283,27 @@ async fn a_dead_letter_that_a_later_event_has_overtaken_is_not_sent(t: TestDb) {
     assert_eq!(taken_by_key(&bench.hook)[..2], [last, failing]);
 }
 
+#[on_every_backend]
+async fn a_dead_letter_is_not_sent_after_the_deleted_event_that_has_overtaken_it(t: TestDb) {
+    let bench = Bench::with(&t, |hook| {
+        let hook = hook.retry_delays([12 * HOUR; 3]);
+        hook.dead_letter_policy(DeadLetterPolicy::Skip)
+    });
+    let overtaken = write(&t, "order", Some("b")).await;
+    write(&t, "bulk", Some("b")).await;
+    (bench.hook).fail_when(move |event| (event.sequence == overtaken).then(permanent));
+    flush(&bench.relay).await;
+    assert_eq!(taken(&bench.hook).len(), 1);
+    let failing = write(&t, "order", None).await;
+    bench.disable().await;
+    let bulk = admin(&t).clock(bench.clock.clone()).topics(["bulk"]);
+    assert_eq!(bulk.cleanup_published(MINUTE).await.unwrap(), 1);
+
+    bench.enable(MissedEvents::Send).await;
+    flush(&bench.relay).await;
+    assert_eq!(taken_by_key(&bench.hook)[0], failing);
+}
+
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn a_short_retention_of_one_topic_withholds_no_event_of_another(t: TestDb) {
     let bench = Bench::new(&t);

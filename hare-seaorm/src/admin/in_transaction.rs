@@ -113,9 +113,9 @@ impl InTransaction<'_> {
     ///
     /// With [`MissedEvents::Send`], a relay first queues the events of its topics that it has not
     /// received, from the oldest that was undelivered when it was disabled. Each starts again at
-    /// its first attempt. That includes deleted dead letters. It leaves out erased events, and dead
-    /// letters that a later event of their key has overtaken. No cleanup deletes published events
-    /// until they are queued.
+    /// its first attempt. That includes deleted dead letters. It leaves out erased events, and
+    /// [skipped](crate::DeadLetterPolicy::Skip) dead letters that a later event of their key may
+    /// have overtaken. No cleanup deletes published events until they are queued.
     ///
     /// # Errors
     /// Also returns [`Error::Config`] if the subscription does not exist. With

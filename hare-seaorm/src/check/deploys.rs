@@ -1,8 +1,8 @@
 //! Compares the entities with stored events and subscriptions, to find unfinished renames and
 //! misspelled topics. Relays and `hare-outbox check` share the latter with the startup check.
 //!
-//! Both are warnings. Only a running relay can finish a rename, and a stored subscription may belong
-//! to a customer or another service. [`missed_topics`](super::missed_topics) has the problems.
+//! Both are warnings. Only a running relay can finish a rename, and a stored subscription may
+//! belong to a customer or another service. [`super::missed_topics`] has the problems.
 
 use std::iter::zip;
 

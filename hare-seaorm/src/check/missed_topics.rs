@@ -26,6 +26,8 @@ pub(crate) struct Served {
     pub(crate) listed: Vec<TopicPattern>,
     /// The patterns in the database, or those to store if the subscription is new.
     pub(crate) stored: Vec<TopicPattern>,
+    /// False if it was created at run time, for example by a customer.
+    pub(crate) is_declared: bool,
     /// Whether its handler is for the changes of another service.
     pub(crate) is_foreign: bool,
 }
@@ -51,9 +53,7 @@ impl Writers {
             let suspects = unknown.filter_map(|it| Some((it, known.misspelling(it, listed)?)));
             for (pattern, problem) in suspects.collect_vec() {
                 let topics = TopicFilter::including(vec![pattern.clone()]);
-                if store.horizon_of_topics(&topics).await?.is_none()
-                    && store.newest_payloads(&topics).await?.is_empty()
-                {
+                if !has_had(store, &topics).await? {
                     problems.push(problem);
                     break;
                 }
@@ -68,8 +68,9 @@ impl Writers {
 
     /// Adds a problem for each entity whose topics a subscription has only under another app.
     ///
-    /// Another service can have an entity of the same name. Its events show that by their fields.
-    /// Without events, only a pattern that names the entity counts.
+    /// Another service can have an entity of the same name, which the fields of its events show. If
+    /// they leave that open, a declared subscription must name the entity, and the outbox must never
+    /// have had its current topics.
     pub(crate) async fn find_moves(
         &self,
         served: &[Served],
@@ -85,9 +86,7 @@ impl Writers {
         if movable.is_empty() {
             return Ok(());
         }
-        let patterns = served
-            .iter()
-            .flat_map(|it| it.listed.iter().chain(&it.stored));
+        let patterns = served.iter().flat_map(|it| &it.stored);
         let named = BTreeSet::from_iter(patterns.map(ToString::to_string));
         let recent = Survey::Store(store).recent_topics().await?;
         let apps = (named.iter().chain(recent.keys())).filter_map(|it| Some(it.split_once('.')?.0));
@@ -103,10 +102,21 @@ impl Writers {
             if start == own || start.len() <= app.len() + 1 || self.0.iter().any(is_declared) {
                 continue;
             }
-            let is_named = named.iter().any(|it| it.starts_with(&start));
-            if !is_named && !recent.keys().any(|it| it.starts_with(&start)) {
+            if !named
+                .iter()
+                .chain(recent.keys())
+                .any(|it| it.starts_with(&start))
+            {
                 continue;
             }
+            let names_it = |it: &Served| {
+                it.is_declared
+                    && it
+                        .stored
+                        .iter()
+                        .any(|it| it.to_string().starts_with(&start))
+            };
+            let is_named = served.iter().any(names_it);
             let [topics, own] =
                 [start, own].map(|it| TopicFilter::including(vec![TopicPattern::Prefix(it)]));
             let is_affected = |it: &&Served| {
@@ -117,17 +127,26 @@ impl Writers {
             };
             let payloads = store.newest_payloads(&topics).await?;
             let fields = payloads.iter().find_map(|it| fields_of(it.as_str()));
-            let own_fields = entity
-                .image_columns()
-                .map(|it| it.field.to_owned())
-                .collect();
-            if fields.map_or(is_named, |fields| fields == own_fields) {
+            let own_fields =
+                BTreeSet::from_iter(entity.image_columns().map(|it| it.field.to_owned()));
+            let has_moved = match fields {
+                Some(fields) if fields == own_fields => true,
+                Some(fields) if !fields.is_subset(&own_fields) => false,
+                _ => is_named && !has_had(store, &own).await?,
+            };
+            if has_moved {
                 let problem = about_subscription(name, &moved(entity, app, &label));
                 report.add(Level::Silent(Finding::ChangedApp), problem);
             }
         }
         Ok(())
     }
+}
+
+/// Returns whether the outbox has an event of `topics`, or has deleted one.
+async fn has_had(store: &Store, topics: &TopicFilter) -> Result<bool, Error> {
+    Ok(store.horizon_of_topics(topics).await?.is_some()
+        || !store.newest_payloads(topics).await?.is_empty())
 }
 
 fn moved(entity: &AnyEntity, app: &str, label: &str) -> String {

@@ -13,7 +13,8 @@ pub(crate) struct Backfills {
     pub(crate) known: Option<BTreeSet<String>>,
     /// The entities whose backfill is still to begin.
     pub(crate) pending: BTreeSet<String>,
-    /// The entities that a relay must have to run the latest backfill.
+    /// The entities that a relay must have to run the latest backfill, or that a cancelled one has
+    /// left out.
     pub(crate) running: BTreeSet<String>,
     /// Whether a backfill was cancelled, and has been neither requested again nor dismissed.
     pub(crate) is_cancelled: bool,

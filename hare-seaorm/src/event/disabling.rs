@@ -116,6 +116,9 @@ pub(crate) struct RecentAttempts {
     /// The time of the latest retry that has been scheduled.
     retry_at: DateTimeUtc,
     enabled_at: DateTimeUtc,
+    /// When the newest dead letter that released its key was created, as of the last disabling.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) skipped_until: Option<DateTimeUtc>,
 }
 
 impl RecentAttempts {
@@ -124,8 +127,15 @@ impl RecentAttempts {
         Self {
             last_success_at: self.last_success_at,
             enabled_at: now,
+            skipped_until: self.skipped_until,
             ..Self::default()
         }
+    }
+
+    /// Returns a time after which no event was created that a delivered one has overtaken.
+    pub(crate) fn overtaken_until(&self) -> Option<DateTimeUtc> {
+        let last_success = self.last_success_at.map(|at| at + MAX_SUCCESS_INTERVAL);
+        last_success.min(self.skipped_until)
     }
 
     /// Adds `report`, and returns why the subscription must be disabled. Adding a report again has

@@ -11,8 +11,8 @@
 //! 3. The first unread sequence.
 //! 4. For each gap, its length and then the distance to the next unread sequence.
 //!
-//! A pull puts a [`Selection`] in front: the format `5`, the digest of its topics, and the sequence,
-//! the end of the id and the time of its anchor.
+//! A pull puts a [`Selection`] in front: the format `5`, the digest of its topics, and the
+//! sequence, the end of the id and the time of its anchor.
 //!
 //! Clients keep positions across deployments, so later versions must accept this text. Version
 //! 0.1.11 wrote the formats 1 to 3, and the pulls of 0.2.0 wrote no selection.

@@ -291,7 +291,7 @@ pub(super) fn is_optional(column: &Column) -> bool {
 }
 
 /// Returns the column that has the field `name`, or else one that formerly had it.
-fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> {
+pub(super) fn column_of_field<'e>(entity: &'e AnyEntity, name: &str) -> Option<&'e Column> {
     let was_named = |column: &&Column| column.former_fields.contains(&name);
     let current = entity.model_columns().find(|column| column.field == name);
     current.or_else(|| entity.model_columns().find(was_named))

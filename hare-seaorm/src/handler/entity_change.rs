@@ -113,9 +113,10 @@ impl<E: CapturedEntity> EntityChange<E> {
     /// Returns the fields that the event lacks, because its writer did not have them.
     ///
     /// Each has the value that the row had at the change. If the field has been set again since,
-    /// that value comes from the row's other events within 10,000 sequences. Without those, the
-    /// field has the row's current value. If the row is deleted too, the field has its
-    /// [`default_value`](crate::Subscription::default_value), or is `None`.
+    /// that value comes from the closest 64 events of the ordering key on each side, within 10,000
+    /// sequences. If those do not show it, the field has the row's current value. If the row is
+    /// deleted too, the field has its [`default_value`](crate::Subscription::default_value), or is
+    /// `None`.
     pub fn missing_fields(&self) -> &[&'static str] {
         &self.decoded.missing_fields
     }

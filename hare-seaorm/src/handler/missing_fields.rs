@@ -12,7 +12,7 @@ use std::collections::HashMap;
 
 use sea_orm::Value;
 
-use super::decode::{Envelope, Field, Image, is_optional, omission, read_change};
+use super::decode::{Envelope, Field, Image, column_of_field, is_optional, omission, read_change};
 use super::upcast::Upcasts;
 use crate::capture::{
     AnyEntity, Column, Key, Operation, Row, matches_keys, select_rows, value_from_json,
@@ -29,8 +29,9 @@ struct Version {
     changed: Vec<String>,
     before: HashMap<&'static str, Value>,
     after: HashMap<&'static str, Value>,
-    /// The columns that it lacks and that have a substitute.
+    /// The columns that its row lacks, with their substitutes.
     substitutes: Vec<(&'static Column, Value)>,
+    substitutes_before: Vec<(&'static Column, Value)>,
 }
 
 impl Version {
@@ -45,12 +46,15 @@ impl Version {
             HashMap::from_iter(columns.clone().filter_map(value))
         };
         let row = after.as_ref().or(before.as_ref());
-        let substitute = |column: &Column| match row?.field(column) {
-            Ok(Field::Missing(None)) if is_optional(column) => {
-                value_from_json(column, "null", true)
-            }
-            Ok(Field::Missing(default)) => default,
-            _ => None,
+        let substitutes = |image: Option<&Image<'_>>| {
+            let substitute = |column: &Column| match image?.field(column) {
+                Ok(Field::Missing(None)) if is_optional(column) => {
+                    value_from_json(column, "null", true)
+                }
+                Ok(Field::Missing(default)) => default,
+                _ => None,
+            };
+            Vec::from_iter(columns.clone().filter_map(|it| Some((it, substitute(it)?))))
         };
         // An upcast may have converted the key in the row, which may also omit it.
         let (mut in_row, members) = (values(row), envelope.key_members().unwrap_or_default());
@@ -64,16 +68,21 @@ impl Version {
             changed: envelope.change.changed.unwrap_or_default(),
             before: values(before.as_ref()),
             after: values(after.as_ref()),
-            substitutes: Vec::from_iter(columns.filter_map(|it| Some((it, substitute(it)?)))),
+            substitutes: substitutes(row),
+            substitutes_before: substitutes(before.as_ref()),
         })
     }
 
-    /// Returns true if the row can have another value of `column` afterwards.
-    fn replaces(&self, column: &Column) -> bool {
-        let is_it =
-            |name: &String| *name == column.field || column.former_fields.contains(&&**name);
+    /// Returns true if an earlier row with the same key is another row.
+    fn is_insert_or_delete(&self) -> bool {
         matches!(self.operation, Some(Operation::Insert | Operation::Delete))
-            || self.changed.iter().any(is_it)
+    }
+
+    /// Returns true if the change may have set `column`. An upcast can convert any unknown field.
+    fn sets(&self, entity: &AnyEntity, column: &Column) -> bool {
+        let may_be_it =
+            |name: &String| column_of_field(entity, name).is_none_or(|it| it.name == column.name);
+        self.operation == Some(Operation::Insert) || self.changed.iter().any(may_be_it)
     }
 }
 
@@ -86,10 +95,18 @@ pub(super) async fn read_missing<M: OutboxEvent>(
     store: Option<&Store>,
 ) -> Result<Upcasts, Error> {
     let mut completed = upcasts.clone();
+    completed.missing.clone_from(&upcasts.defaults);
     let version = |event: &M| read_change(entity, event, upcasts, |it| Version::new(entity, it));
-    let own = version(event).ok().filter(|it| !it.substitutes.is_empty());
-    let Some((own, store)) = own.zip(store) else {
-        completed.missing.clone_from(&upcasts.defaults);
+    let Ok(own) = version(event) else {
+        return Ok(completed);
+    };
+    // If only the row before an update lacks a field, an upcast has converted its `null`.
+    for (column, substitute) in &own.substitutes_before {
+        if own.after.contains_key(column.name) {
+            completed.missing.insert(column.name, substitute.clone());
+        }
+    }
+    let Some(store) = store.filter(|_| !own.substitutes.is_empty()) else {
         return Ok(completed);
     };
     let neighbours = async |are_later| {
@@ -99,28 +116,36 @@ pub(super) async fn read_missing<M: OutboxEvent>(
     };
     // The row comes first, so that the later events include each change that it has.
     let is_delete = own.operation == Some(Operation::Delete);
-    let row = match is_delete {
-        true => None,
-        false => read_row(entity, &own.key, store).await?,
-    };
+    let (mut row, mut later) = (None, Vec::new());
+    if !is_delete {
+        row = read_row(entity, &own.key, store).await?;
+        later = neighbours(true).await?;
+    }
+    let is_gone = is_delete || later.iter().any(Version::is_insert_or_delete);
+    if row.is_none() && !is_gone && store.may_hide_rows(&entity.table_ref).await? {
+        return Err(unreadable(
+            entity,
+            "row-level security may hide it from this role",
+        ));
+    }
+    let tenant = entity
+        .tenant()
+        .and_then(|it| Some((it, own.after.get(it.name)?)));
+    row = row.filter(|row| !is_gone && tenant.is_none_or(|(column, own)| row.get(column) == *own));
+    let mut earlier = None;
     for (column, substitute) in &own.substitutes {
         let mut value = row.as_ref().map(|row| row.get(column));
-        if value.as_ref() != Some(substitute) {
-            let later = neighbours(true).await?;
-            let next = later.iter().find(|it| it.replaces(column));
-            let next = is_delete.then_some(&own).or(next);
-            if let Some(before) = next.and_then(|it| it.before.get(column.name)) {
-                value = Some(before.clone());
-            } else if next.is_some() || row.is_none() {
-                let earlier = neighbours(false).await?;
-                let mut earlier = std::iter::once(&own).chain(&earlier);
-                let is_new = |it: &Version| it.operation == Some(Operation::Insert);
-                let known = earlier.find(|it| it.after.contains_key(column.name) || is_new(it));
-                value = known.map_or(value, |it| it.after.get(column.name).cloned());
+        let sets = |it: &Version| it.sets(entity, column);
+        let next = later.iter().find(|it| it.is_insert_or_delete() || sets(it));
+        if let Some(before) = next.and_then(|it| it.before.get(column.name)) {
+            value = Some(before.clone());
+        } else if next.is_some() || row.is_none() {
+            if earlier.is_none() {
+                earlier = Some(neighbours(false).await?);
             }
-            if value.is_none() && next.is_none() && store.may_hide_rows(&entity.table_ref).await? {
-                return Err(hidden(entity, column));
-            }
+            let mut earlier = std::iter::once(&own).chain(earlier.iter().flatten());
+            let known = earlier.find(|it| it.after.contains_key(column.name) || sets(it));
+            value = known.map_or(value, |it| it.after.get(column.name).cloned());
         }
         (completed.missing).insert(column.name, value.unwrap_or_else(|| substitute.clone()));
     }
@@ -137,16 +162,16 @@ async fn read_row(
     select.cond_where(matches_keys(backend, entity, std::slice::from_ref(key)));
     let row = store.row_of_event(&select).await?;
     let row = row.map(|row| Row::read(entity, &row)).transpose();
-    row.map_err(|error| Error::database("decoding the row of an event", error))
+    // SeaORM's error is dropped, because it may quote a value.
+    row.map_err(|_| unreadable(entity, "it does not fit the model"))
 }
 
-fn hidden(entity: &AnyEntity, column: &Column) -> Error {
+fn unreadable(entity: &AnyEntity, reason: &str) -> Error {
     Error::cannot(
-        format!("read the field `{}`, which the event lacks", column.field),
         format!(
-            "row-level security may hide its row in `{}`; let this role see the row, or set the \
-             field in `upcast`",
+            "read a field that the event lacks from its row in `{}`",
             entity.table
         ),
+        format!("{reason}; fix that, or set the field in `upcast`"),
     )
 }

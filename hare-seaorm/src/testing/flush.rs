@@ -13,7 +13,8 @@ const MAX_EVENTS: usize = 100_000;
 /// fails.
 ///
 /// The relay's own method returns `Ok` if a handler fails or panics, so a test that expects no
-/// effect would pass. Call that method only to test a failure.
+/// effect would pass. Call that method only to test a failure. A throttled event or an unavailable
+/// receiver is no failed attempt, and counts as [`released`](PollOutcome::released).
 ///
 /// # Panics
 ///

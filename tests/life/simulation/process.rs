@@ -23,7 +23,7 @@ pub struct Environment {
     pub db: Connection,
     pub clock: TestClock,
     pub outside: Outside,
-    pub endpoint_url: String,
+    pub webhook: WebhookDelivery,
 }
 
 pub struct Process {
@@ -74,26 +74,25 @@ impl Environment {
             .topics(topics[..=usize::from(version.has_topic)].iter().copied())
             .start_at(start(self.setup.backfills_ledger));
         let reminders = Subscription::with_state("reminders", outside, remind);
-        let url = self.endpoint_url.clone();
+        let webhook = self.webhook.clone();
+        let endpoint = move |name: &str| {
+            Subscription::new(name, webhook.clone()).disable_after(Duration::from_hours(72))
+        };
         OutboxRelay::with_subscriptions(self.db.clone())
             .clock(self.clock.clone())
             .subscribe(accounts.start_at(start(version.has_start_at)))
             .subscribe(ledger)
             .subscribe(reminders.topics(["public.7.reminder"]))
-            .serve_subscriptions("endpoint-*", move |name| endpoint(name, url.clone()))
+            .serve_subscriptions("endpoint-*", endpoint)
     }
 }
 
-fn endpoint(name: &str, url: String) -> Subscription {
+pub fn webhook(url: String) -> WebhookDelivery {
     let target = move |_: outbox::Model| {
         std::future::ready(Ok::<_, Error>(Target::new(&url).standard_secret(SECRET)))
     };
     let policy = PublicUrlPolicy::new().except(|address| address.is_loopback());
-    Subscription::new(
-        name,
-        WebhookDelivery::with_target(target).url_policy(policy),
-    )
-    .disable_after(Duration::from_hours(72))
+    WebhookDelivery::with_target(target).url_policy(policy)
 }
 
 fn handle(outside: &Outside, consumer: Consumer, work: impl FnOnce(&mut Consumers)) -> Result<()> {

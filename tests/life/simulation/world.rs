@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::copies::{Client, Key, Row};
-use super::process::{Environment, Process};
+use super::process::{Environment, Process, webhook};
 use super::receivers::{Debts, Outside};
 use super::steps::{Consumer, Entity, Feature, IDS, Setup, Step, Version};
 use crate::firm::invoice;
@@ -72,7 +72,7 @@ impl<'t> World<'t> {
                 db: Connection::new(t.db.clone()),
                 clock,
                 outside,
-                endpoint_url,
+                webhook: webhook(endpoint_url),
             },
             processes: Vec::new(),
             latest: setup.version,

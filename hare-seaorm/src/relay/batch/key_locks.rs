@@ -81,7 +81,7 @@ impl KeyLocks {
                 Entry::Occupied(entry) => {
                     let holder = entry.into_mut();
                     let sequences = events.iter().map(M::sequence).collect();
-                    holder.leases.record_loss(sequences);
+                    holder.leases.record_reclaim(sequences);
                     let unlocked = holder.unlocked.get_or_insert_default().clone();
                     contended.push(ContendedLane { events, unlocked });
                 }

@@ -39,7 +39,9 @@ struct LeaseState {
     /// When the leases expire unless they are renewed, by this process's clock. It is measured from
     /// before the statement that set the expiry, so it is never later than `lease_until`.
     until: Instant,
-    has_lost_any: bool,
+    lost: HashSet<i64>,
+    /// The lost events that this relay has claimed again. That claim waits for their sends.
+    reclaimed: HashSet<i64>,
     /// The lost leases that have not been reported to the observer.
     unreported: Vec<i64>,
 }
@@ -68,7 +70,8 @@ impl Leases {
         let state = Mutex::new(LeaseState {
             events: sequences.iter().map(|&it| (it, Stage::Sending)).collect(),
             until: since + lease,
-            has_lost_any: false,
+            lost: HashSet::new(),
+            reclaimed: HashSet::new(),
             unreported: Vec::new(),
         });
         let leases = Arc::new(Self {
@@ -91,7 +94,7 @@ impl Leases {
     pub(in crate::relay) fn are_held(&self) -> bool {
         let now = self.store.clock().monotonic();
         let state = self.state.lock();
-        now < state.until && !state.has_lost_any
+        now < state.until && state.lost.is_empty()
     }
 
     /// Waits for a renewal in flight, and marks these events as being settled.
@@ -121,7 +124,7 @@ impl Leases {
         if sequences.is_empty() {
             return;
         }
-        state.has_lost_any = true;
+        state.lost.extend(&sequences);
         state.unreported.extend(&sequences);
         drop(state);
         tracing::warn!(
@@ -130,6 +133,18 @@ impl Leases {
             lost = sequences.len(), lease_token = %self.token,
             "lost leases to another relay or in a database fault; the events may be delivered twice"
         );
+    }
+
+    /// Like [`record_loss`](Self::record_loss), for events that this relay has claimed again.
+    pub(in crate::relay) fn record_reclaim(&self, sequences: Vec<i64>) {
+        self.state.lock().reclaimed.extend(&sequences);
+        self.record_loss(sequences);
+    }
+
+    /// Returns whether another relay may have sent the event, and the later ones of its key.
+    pub(in crate::relay) fn may_be_overtaken(&self, sequence: i64) -> bool {
+        let state = self.state.lock();
+        state.lost.contains(&sequence) && !state.reclaimed.contains(&sequence)
     }
 
     fn record_renewal(&self, still_held: &HashSet<i64>, until: Instant) {

@@ -33,6 +33,7 @@ use crate::store::queue::attempts::NewAttempt;
 use crate::store::queue::failure_events::MAX_FAILURE_EVENTS;
 use crate::store::queue::publish::{Claimant, Conflicts, EventRef, SentEvent};
 use crate::store::queue::settle::Deferral;
+use crate::store::subscriptions::LateSend;
 use crate::store::write::not_before;
 
 /// The recorded outcomes of one or more batches.
@@ -75,8 +76,6 @@ pub(in crate::relay) struct Settler<'a, E: OutboxEntity> {
     freed_keys: BTreeSet<String>,
     /// The sequences of the events that are not the heads of their lanes, in order.
     followers: Vec<i64>,
-    /// The events whose leases were lost, in any part so far.
-    lost: HashSet<i64>,
     has_repeats: bool,
     is_abandoned: bool,
 }
@@ -97,7 +96,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             settled: Settled::default(),
             freed_keys: BTreeSet::new(),
             followers,
-            lost: HashSet::new(),
             has_repeats: false,
             is_abandoned: false,
         }
@@ -109,9 +107,8 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         &mut self,
         mut outcomes: Outcomes<E::Model>,
     ) -> (Settled, BTreeSet<String>) {
-        let sent = Vec::from_iter(outcomes.sent());
         if self.is_abandoned {
-            return (self.abandon(sent), BTreeSet::new());
+            return (self.abandon(outcomes.sent().collect()), BTreeSet::new());
         }
         // This comes first, so that a crash repeats the send instead of losing a success.
         let now = self.claimed_at + self.time_since(self.claimed_at);
@@ -120,12 +117,12 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         let options = &self.queue.options;
         let mut failures = Vec::new();
         let mut scheduled = Vec::new();
-        for (event, error) in outcomes.failed {
+        for (event, error) in &outcomes.failed {
             if not_before::read(event.headers()).is_some() {
                 let key = event.ordering_key().map(str::to_owned);
-                scheduled.extend(key.map(|key| (key, EventRef::of(&event))));
+                scheduled.extend(key.map(|key| (key, EventRef::of(event))));
             }
-            failures.push(FailedAttempt::of_delivery(options, &event, &error));
+            failures.push(FailedAttempt::of_delivery(options, event, error));
         }
         for event in outcomes.unreadable {
             failures.push(FailedAttempt::of_unreadable(options, event));
@@ -143,7 +140,7 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
             outcomes.interrupted += 1;
         }
 
-        self.settle_delivered(outcomes.delivered).await;
+        self.settle_delivered(&outcomes.delivered).await;
         self.record_errors(outcomes.errors).await;
         // The rest of a lane comes first. A claim of its head would have to wait for these leases.
         self.settle_released(outcomes.released).await;
@@ -155,6 +152,8 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         self.write_reports(&outcomes.reports).await;
         self.report_lost_leases();
+        let failed = outcomes.failed.iter().map(|(event, _)| event);
+        let sent = Vec::from_iter(failed.chain(&outcomes.delivered));
         self.repeat_after_late_sends(sent).await;
         if is_disabled {
             self.wake_other_queues().await;
@@ -174,7 +173,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     fn report_lost_leases(&mut self) {
         let store = &self.queue.store;
         let sequences = self.leases.take_lost();
-        self.lost.extend(&sequences);
         if self.queue.context.needs_reports() && !sequences.is_empty() {
             self.settled.reports.push(Report::LeasesLost(LeasesLost {
                 outbox: store.outbox(),
@@ -185,27 +183,28 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     }
 
     /// Queues the events again that another claim may have delivered before one of `sent` arrived.
-    async fn repeat_after_late_sends(&mut self, mut sent: Vec<i64>) {
-        sent.retain(|sequence| self.lost.contains(sequence));
+    async fn repeat_after_late_sends(&mut self, mut sent: Vec<&E::Model>) {
+        sent.retain(|event| self.leases.may_be_overtaken(event.sequence()));
         // After an error, further attempts would only delay the relay's recovery.
         if sent.is_empty() || self.settled.error.is_some() {
             return;
         }
-        sent.sort_unstable();
+        sent.sort_unstable_by_key(|event| event.sequence());
+        let late = Vec::from_iter(sent.into_iter().filter_map(LateSend::of));
         let queue = self.queue;
-        let repeat = || queue.store.repeat_after(&sent, &queue.options.name).boxed();
+        let repeat = || queue.store.repeat_after(&late).boxed();
         let repeated = queue.with_retries(repeat).await;
         self.has_repeats |= self.settled.keep_error(repeated) == Some(true);
     }
 
-    async fn settle_delivered(&mut self, events: Vec<E::Model>) {
-        let recorded = self.record_deliveries(&events).await;
+    async fn settle_delivered(&mut self, events: &[E::Model]) {
+        let recorded = self.record_deliveries(events).await;
         let Some(conflicts) = self.settled.keep_error(recorded) else {
             let sequences = events.iter().map(OutboxEvent::sequence);
             return self.leases.record_loss(sequences.collect());
         };
         self.leases.record_loss(conflicts.lost);
-        self.release_repeated(&events, &conflicts.keys).await;
+        self.release_repeated(events, &conflicts.keys).await;
         if self.queue.options.discards_dead_letters && !events.is_empty() {
             self.wake_other_queues().await;
         }

@@ -29,6 +29,7 @@ impl<M: OutboxEvent> Declarations<M> {
                         .cloned(),
                 ),
                 stored: stored.map_or(declared, |stored| stored.topics.clone()),
+                is_declared: true,
                 is_foreign: definition.takes_foreign_changes,
             }
         });
@@ -38,6 +39,7 @@ impl<M: OutboxEvent> Declarations<M> {
             name: stored.name.to_string(),
             listed: Vec::new(),
             stored: stored.topics.clone(),
+            is_declared: false,
             is_foreign: false,
         });
         let served = Vec::from_iter(declared.chain(run_time));

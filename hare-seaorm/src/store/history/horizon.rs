@@ -121,8 +121,8 @@ impl Store {
         self.horizon_after(topics, None).await
     }
 
-    /// Returns the horizon of `topics` if it is later than `since`, so that an unread event may have
-    /// been deleted. Call it after reading the events. It reads only the horizons after `since`.
+    /// Returns the horizon of `topics` if it is later than `since`, so that an unread event may
+    /// have been deleted. Call it after reading the events. It reads only the later horizons.
     pub(crate) async fn horizon_after(
         &self,
         topics: &TopicFilter,

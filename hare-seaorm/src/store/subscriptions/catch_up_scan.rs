@@ -155,11 +155,11 @@ impl<'a> Scan<'a> {
                 return Ok(i64::MIN);
             };
             // The horizon is read after the page, so that it covers all events that the page lacks.
-            // A disabled subscription has not received the later events that were deleted.
-            let deleted_until = match stored.missed_since {
-                Some(_) => None,
-                None => store.horizon_of_topics(&stored.topic_filter()).await?,
-            };
+            let mut deleted_until = store.horizon_of_topics(&stored.topic_filter()).await?;
+            // A deleted event makes another outdated only if the subscription has received it.
+            if stored.missed_since.is_some() {
+                deleted_until = deleted_until.min(stored.recent.overtaken_until());
+            }
             let plan = self.plan(page, deleted_until);
             if store
                 .queue_past_events(&mut self.stored, plan.sequences, self.request.idle_timeout)

@@ -7,7 +7,7 @@
 use sea_orm::{ConnectionTrait, DatabaseTransaction, DbBackend, DbErr, Statement};
 use uuid::Uuid;
 
-use super::gaps::expired_statement;
+use super::gaps::{expired_statement, skipped_statement};
 use super::registry::{decode, new_revision, select_statement};
 use super::retained::write_lock_statement;
 use crate::error::Error;
@@ -97,6 +97,10 @@ async fn write(
         execute(update_statement(&names, id, &stored.recent, None)).await?;
         return Ok(reason.map_or(Recorded::Enabled, |_| Recorded::Overdue));
     };
+    let skipped = all(db, with_label(DURING, skipped_statement(&names)), |row| {
+        row.try_get("", "newest")
+    });
+    stored.recent.skipped_until = skipped.await?.pop().flatten();
     let expired = with_label(DURING, expired_statement(&names));
     let disabling = Some((reason, db.query_one_raw(expired).await?.is_some()));
     execute(update_statement(&names, id, &stored.recent, disabling)).await?;

@@ -8,14 +8,13 @@
 
 use std::collections::HashSet;
 
-use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{QueryResult, Statement};
 
-use super::due_later::time;
 use super::registry::{decode, select_statement};
 use super::retention::{is_scheduled, offered_at};
 use super::rows::{Candidate, candidate_columns};
 use crate::error::Error;
+use crate::store::row_security::{Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::conventions::expired;
 use crate::store::sql::table::TableNames;
@@ -34,10 +33,9 @@ impl Store {
     ) -> Result<(), Error> {
         let names = &self.names;
         for stored in self.all(DURING, disabled_statement(names), decode).await? {
-            let has_topic = topics.iter().any(|topic| stored.matches(topic));
-            let Some(since) = stored.missed_since.filter(|_| has_topic) else {
+            if !topics.iter().any(|topic| stored.matches(topic)) {
                 continue;
-            };
+            }
             let read =
                 |row: &QueryResult| Ok((Candidate::decode(row)?, row.try_get("", "is_scheduled")?));
             let is_lost = |(event, is_scheduled): &(Candidate, bool)| {
@@ -45,8 +43,10 @@ impl Store {
                     && stored.matches(&event.topic)
                     && event.is_addressed_to(stored.id)
             };
-            let missed = missed_statement(names, stored.id, since, expiring);
+            let missed = missed_statement(names, stored.id, expiring);
             if self.all(DURING, missed, read).await?.iter().any(is_lost) {
+                self.require_rows(&[(Table::Subscription, Command::Update)])
+                    .await?;
                 self.execute(DURING, gap_statement(names, stored.id))
                     .await?;
             }
@@ -63,18 +63,18 @@ fn disabled_statement(names: &TableNames) -> Statement {
 
 /// Builds the query for those of the events that the subscription `id` has missed, if it has their
 /// topics. It has a row for an event that is delivered, or that it has yet to discard.
-fn missed_statement(names: &TableNames, id: i64, since: DateTimeUtc, events: &[i64]) -> Statement {
+fn missed_statement(names: &TableNames, id: i64, events: &[i64]) -> Statement {
     statement!(
         names,
         "SELECT {columns}, {is_scheduled} AS is_scheduled FROM {outbox_table} AS o{by_primary}\
          \nWHERE {is_listed} AND COALESCE((SELECT d.published_at IS NULL FROM {delivery_table} AS d{by_primary}\
-         \n  WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id), {offered_at} >= {since})",
+         \n  WHERE d.sequence = o.sequence AND d.subscription_id = {id} AND d.id = o.id),\
+         \n  {offered_at} >= (SELECT s.missed_since FROM {subscription_table} AS s WHERE s.id = {id}))",
         columns = candidate_columns(names.backend),
         is_scheduled = is_scheduled(names),
         is_listed = in_sequences(names.backend, "o.sequence", events),
         id,
         offered_at = offered_at(names),
-        since = time(names, since),
     )
 }
 
@@ -97,15 +97,25 @@ pub(super) fn expired_statement(names: &TableNames) -> Statement {
     )
 }
 
+/// Builds the query for the creation of the subscription's newest dead letter that has released its
+/// key. No later event can have been overtaken.
+pub(super) fn skipped_statement(names: &TableNames) -> Statement {
+    statement!(
+        names,
+        "SELECT MAX(o.created_at) AS newest FROM {table} AS o{no_primary}\
+         \nWHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AND o.releases_key AND o.ordering_key IS NOT NULL"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     reviewed_queue_sql!(|names| match names.subscription {
-        Some(_) => vec![expired_statement(names)],
+        Some(_) => vec![expired_statement(names), skipped_statement(names)],
         None => vec![
             disabled_statement(names),
-            missed_statement(names, 1, DateTimeUtc::UNIX_EPOCH, &[1, 3]),
+            missed_statement(names, 1, &[1, 3]),
             gap_statement(names, 1),
         ],
     });

@@ -21,7 +21,6 @@ use super::scheduled::{PendingCopy, gained_topics};
 use super::start::{backfill_statement, backfills_statement, cancel_statement};
 use crate::connection::{Conn, Visibility};
 use crate::error::{ConfigError, Error};
-use crate::event::backfills::Backfills;
 use crate::event::disabling::{MissedEvents, RecentAttempts};
 use crate::event::subscription::{
     NewSubscription, STILL_COPYING, SWITCHING_BACK, Start, StoredSubscription, SubscriptionSet,
@@ -222,6 +221,9 @@ impl<'a> Registry<'a> {
         let mut backfills = stored.backfills.clone();
         if stored.is_backfilling() {
             backfills.pending.append(&mut backfills.running);
+        } else if let Some(known) = backfills.known.as_mut().filter(|_| backfills.is_cancelled) {
+            // This backfill may run in a version without those entities.
+            known.retain(|label| !backfills.running.contains(label));
         } else if stored.start != Start::Backfill {
             // The new `start_mode` must not look like a first start with `Start::Backfill`.
             backfills.known.get_or_insert_default();
@@ -234,17 +236,17 @@ impl<'a> Registry<'a> {
 
     async fn cancel_backfill(&self, name: &str) -> Result<bool, DbErr> {
         let stored = &self.require(name).await?;
+        let mut backfills = stored.backfills.clone();
         if stored.is_backfilling() {
             let cancel = cancel_statement(self.names, stored.id);
             self.caller.execute(cancel).await?;
-        } else if stored.backfills.pending.is_empty() {
+        } else if backfills.pending.is_empty() {
             return Ok(false);
+        } else if !backfills.is_cancelled {
+            backfills.running.clear();
         }
-        let backfills = Backfills {
-            known: stored.backfills.known.clone(),
-            is_cancelled: true,
-            ..Backfills::default()
-        };
+        backfills.running.append(&mut backfills.pending);
+        backfills.is_cancelled = true;
         let change = backfills_statement(self.names, stored.id, &backfills);
         self.change(stored.id, change).await.map(|()| true)
     }

@@ -5,91 +5,124 @@
 //! send in flight loses its lease token, so it cannot be recorded. A claim that commits later sees
 //! the earlier event, and sends nothing. Tested in `tests/life/late_sends.rs`, and modelled in
 //! `tests/model/leases.pml`.
+//!
+//! A key is left alone if one of its later events is erased or may be deleted. The send may have
+//! arrived in time, and repeating only some events would then undo the last one.
 
 use std::collections::{HashMap, HashSet};
 
+use itertools::Itertools;
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{FromQueryResult, Statement};
 use uuid::Uuid;
 
 use super::resend::reset_statement;
 use super::retained::{decode, events_statement};
-use crate::error::Error;
+use crate::error::{Error, is_denied};
+use crate::event::OutboxEvent;
+use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{Store, model};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, in_sequences, max_list_len, number, padded, statement};
+use crate::store::sql::{Fragment, max_list_len, number, padded, statement};
 
 const DURING: &str = "repeating the events after a late send";
+
+/// An event with an ordering key that a relay has sent without holding its lease to the end.
+pub(crate) struct LateSend<'a> {
+    sequence: i64,
+    key: &'a str,
+    topic: &'a str,
+    created_at: DateTimeUtc,
+}
+
+impl<'a> LateSend<'a> {
+    pub(crate) fn of(event: &'a impl OutboxEvent) -> Option<Self> {
+        Some(Self {
+            sequence: event.sequence(),
+            key: event.ordering_key()?,
+            topic: event.topic(),
+            created_at: event.created_at(),
+        })
+    }
+}
 
 #[derive(FromQueryResult)]
 struct Row {
     sequence: i64,
     id: Uuid,
     ordering_key: String,
-    leased_by: Option<String>,
 }
 
 impl Store {
     /// Makes the events pending that follow one of `sent` in its key, and that other claims have
-    /// sent. `relay` is the name of the calling relay. Returns whether there were any.
-    pub(crate) async fn repeat_after(&self, sent: &[i64], relay: &str) -> Result<bool, Error> {
-        let (names, mut repeated) = (&self.names, HashSet::new());
-        for chunk in sent.chunks(max_list_len(self.backend())) {
-            let rows = self
-                .all(DURING, sent_statement(names, chunk), model::<Row>)
-                .await?;
-            let last_sent = HashMap::<_, _>::from_iter(
-                rows.into_iter().map(|it| (it.ordering_key, it.sequence)),
-            );
-            let keys = Vec::from_iter(last_sent.keys().cloned());
-            let mut after = last_sent.values().copied().min();
+    /// sent. `sent` must be in sequence order. Returns whether there were any.
+    pub(crate) async fn repeat_after(&self, sent: &[LateSend<'_>]) -> Result<bool, Error> {
+        let (names, mut has_repeated) = (&self.names, false);
+        let last_sent = Vec::from_iter(sent.iter().rev().unique_by(|send| send.key));
+        for chunk in last_sent.chunks(max_list_len(self.backend())) {
+            let mut open = self.with_all_successors(chunk).await?;
+            let mut after = open.values().copied().min();
             // The last query finds the events that were claimed before the others became pending.
-            while let Some(sequence) = after {
+            while let Some(sequence) = after.filter(|_| !open.is_empty()) {
+                let keys = Vec::from_iter(open.keys().map(|&key| key.to_owned()));
                 let query = later_statement(names, &keys, sequence);
                 let mut rows = self.on_primary().all(DURING, query, model::<Row>).await?;
                 after = rows.last().map(|row| row.sequence);
-                rows.retain(|row| {
-                    // A relay's own claim has waited for the late send.
-                    let is_own = row.leased_by.as_deref() == Some(relay);
-                    let is_affected = Some(&row.sequence) > last_sent.get(&row.ordering_key)
-                        && (!is_own || repeated.contains(&row.ordering_key));
-                    repeated.extend(is_affected.then(|| row.ordering_key.clone()));
-                    is_affected
+                rows.retain(|it| {
+                    (open.get(&*it.ordering_key)).is_some_and(|&own| own < it.sequence)
                 });
-                self.repeat(&rows).await?;
+                let erased = self.erased_among(&rows).await?;
+                for row in rows.iter().filter(|row| erased.contains(&row.sequence)) {
+                    open.remove(&*row.ordering_key);
+                }
+                let rows = rows
+                    .iter()
+                    .filter(|row| open.contains_key(&*row.ordering_key));
+                let events =
+                    Vec::from_iter(rows.map(|&Row { sequence, id, .. }| EventRef { sequence, id }));
+                if !events.is_empty() {
+                    let statements =
+                        [revoke_statement, reset_statement].map(|it| it(names, &events));
+                    self.execute_atomically(DURING, statements.into()).await?;
+                    has_repeated = true;
+                }
             }
         }
-        Ok(!repeated.is_empty())
+        Ok(has_repeated)
     }
 
-    /// Makes `rows` pending, except those of erased events.
-    async fn repeat(&self, rows: &[Row]) -> Result<(), Error> {
+    /// Returns the keys and sequences of those of `sent` whose later events are all retained. The
+    /// topics of a key are taken to have the same first word, as an entity's and its children's do.
+    async fn with_all_successors<'a>(
+        &self,
+        sent: &[&LateSend<'a>],
+    ) -> Result<HashMap<&'a str, i64>, Error> {
+        let mut retained = HashMap::new();
+        let first_word = |send: &&&LateSend<'a>| send.topic.split('.').next().unwrap_or_default();
+        for (word, sends) in sent.iter().into_group_map_by(first_word) {
+            let topics = TopicFilter::including(vec![TopicPattern::Prefix(word.to_owned())]);
+            let horizon = match self.for_outbox().horizon_of_topics(&topics).await {
+                // Only a relay without retention can lack the privilege.
+                Err(Error::Database { source, .. }) if is_denied(&source) => None,
+                horizon => horizon?,
+            };
+            let sends = sends.into_iter().filter(|it| horizon < Some(it.created_at));
+            retained.extend(sends.map(|send| (send.key, send.sequence)));
+        }
+        Ok(retained)
+    }
+
+    async fn erased_among(&self, rows: &[Row]) -> Result<HashSet<i64>, Error> {
         let sequences = Vec::from_iter(rows.iter().map(|row| row.sequence));
         if sequences.is_empty() {
-            return Ok(());
+            return Ok(HashSet::new());
         }
         let query = events_statement(&self.names, &sequences, &Fragment::text("TRUE"));
-        let events = self.all(DURING, query, decode).await?;
-        let erased =
-            HashSet::<_>::from_iter(events.iter().filter(|it| it.1).map(|it| it.0.sequence));
-        let rows = rows.iter().filter(|row| !erased.contains(&row.sequence));
-        let events =
-            Vec::from_iter(rows.map(|&Row { sequence, id, .. }| EventRef { sequence, id }));
-        if !events.is_empty() {
-            let statements = [revoke_statement, reset_statement].map(|it| it(&self.names, &events));
-            self.execute_atomically(DURING, statements.into()).await?;
-        }
-        Ok(())
+        let events = self.all(DURING, query, decode).await?.into_iter();
+        let erased = events.filter_map(|(event, is_erased)| is_erased.then_some(event.sequence));
+        Ok(erased.collect())
     }
-}
-
-fn sent_statement(names: &TableNames, sequences: &[i64]) -> Statement {
-    statement!(
-        names,
-        "SELECT o.sequence, o.id, o.ordering_key, o.leased_by FROM {table} AS o{by_primary}\
-         \nWHERE {o_scope}{is_listed} AND o.ordering_key IS NOT NULL ORDER BY o.sequence",
-        is_listed = in_sequences(names.backend, "o.sequence", sequences),
-    )
 }
 
 /// Builds the query for the delivered and the leased events of `keys`. A dispatched event of an
@@ -97,7 +130,7 @@ fn sent_statement(names: &TableNames, sequences: &[i64]) -> Statement {
 fn later_statement(names: &TableNames, keys: &[String], after: i64) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, o.ordering_key, o.leased_by FROM {table} AS o{by_primary}\
+        "SELECT o.sequence, o.id, o.ordering_key FROM {table} AS o{by_primary}\
          \nWHERE {o_scope}o.sequence > {after} AND o.ordering_key IN ({keys})\
          \n  AND (o.lease_token IS NOT NULL OR o.published_at IS NOT NULL AND o.leased_by IS NULL)\
          \nORDER BY o.sequence LIMIT {limit}",
@@ -108,8 +141,8 @@ fn later_statement(names: &TableNames, keys: &[String], after: i64) -> Statement
 }
 
 /// Builds the `UPDATE` that replaces the tokens of leased events. Their leases still run out, so no
-/// further send overlaps the one in flight. It locks the other events too, or a claim could take one
-/// before the earlier ones are pending.
+/// further send overlaps the one in flight. It locks the other events too, or a claim could take
+/// one before the earlier ones are pending.
 fn revoke_statement(names: &TableNames, events: &[EventRef]) -> Statement {
     statement!(
         names,
@@ -130,7 +163,6 @@ mod tests {
             id: Uuid::nil(),
         };
         vec![
-            sent_statement(names, &[1, 3]),
             later_statement(names, &["key".to_owned()], 1),
             revoke_statement(names, &[event]),
         ]
