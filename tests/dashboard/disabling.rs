@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm_tests::bench::at;
-use hare_seaorm_tests::subscriptions::{disable_hook, flush, status_of};
+use hare_seaorm_tests::subscriptions::{disable_hook, expire_missed_event, flush, status_of};
 use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::site::{Site, assert_contains, user_from_header, write};
@@ -92,6 +92,20 @@ async fn an_operator_enables_it_with_its_missed_events(t: TestDb) {
     );
     let log = site.page("?show=operations").await;
     assert_contains(&log, &["hook, with its missed events", ">ada</td>"]);
+}
+
+#[on_backends(sqlite)]
+async fn an_operator_must_accept_a_gap(t: TestDb) {
+    let (relay, _) = disable_hook(&t, "refused").await;
+    expire_missed_event(&t, &relay).await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    let form = |missed| format!("subscription=hook&act=enable&missed={missed}");
+    let headers = [("x-user", "ada"), ("sec-fetch-site", "same-origin")];
+    let refusal = site.post(&form("send"), &headers).await;
+    assert_eq!(refusal.status(), StatusCode::CONFLICT);
+    assert!(status_of(&t, "hook").await.disabled.is_some());
+    site.perform(&form("retained")).await;
+    assert_eq!(flush(&relay).await.delivered, 1);
 }
 
 #[on_backends(sqlite)]

@@ -21,8 +21,11 @@ async fn the_later_events_of_its_key_are_sent_again(t: TestDb) {
     for mode in Mode::ALL {
         let queue = mode.queue(&t).await;
         // A send that fails may have arrived too.
-        for (fails, (delivery, mut sends)) in [(false, manual_handler()), (true, manual_delivery())]
-        {
+        for (error, (delivery, mut sends)) in [
+            (None, manual_handler()),
+            (Some(DeliveryError::failed("timed out")), manual_delivery()),
+            (Some(DeliveryError::unavailable("504")), manual_handler()),
+        ] {
             let late = queue.write([0]).await;
             let suspended = queue.relay(delivery);
             let polling = tokio::spawn(async move { suspended.poll_once().await });
@@ -36,9 +39,9 @@ async fn the_later_events_of_its_key_are_sent_again(t: TestDb) {
             assert_eq!(taken(&receiver).len(), 4);
 
             assert_eq!(call.event.sequence, late[0]);
-            match fails {
-                true => call.fail(DeliveryError::failed("timed out")),
-                false => drop(call.accept()),
+            match error {
+                Some(error) => call.fail(error),
+                None => drop(call.accept()),
             }
             within(polling).await.unwrap().unwrap();
             flush(&other).await;

@@ -13,7 +13,7 @@ use sea_orm::{ExprTrait, QueryTrait, Set, entity::prelude::*};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use self::tests::{Bucket, customer, report};
+use self::tests::{Bucket, contact, report};
 use crate::tenants::invoice;
 
 #[derive(Clone)]
@@ -24,15 +24,15 @@ struct App {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum Key {
-    Customer(i32),
+    Contact(i32),
     Invoice(i32),
 }
 
 type Entry = (Key, Option<serde_json::Value>); // `None` is a delete
 
-fn customer_entry(id: i32, row: Option<&customer::Model>) -> Entry {
-    let row = row.filter(|customer| !customer.is_deleted);
-    (Key::Customer(id), row.map(|it| json!({"name": it.name})))
+fn contact_entry(id: i32, row: Option<&contact::Model>) -> Entry {
+    let row = row.filter(|contact| !contact.is_deleted);
+    (Key::Contact(id), row.map(|it| json!({"name": it.name})))
 }
 
 fn invoice_entry(id: i32, row: Option<&invoice::Model>) -> Entry {
@@ -58,12 +58,12 @@ struct Page {
 
 async fn load(app: &App, tenant: Option<i32>, after: Key, page: &mut Page) -> Result<()> {
     match after {
-        Key::Customer(id) => {
-            let own = tenant.map(|it| customer::Column::TenantId.eq(it));
-            let select = customer::Entity::find().apply_if(own, QueryFilter::filter);
-            let mut select = select.cursor_by(customer::Column::Id);
+        Key::Contact(id) => {
+            let own = tenant.map(|it| contact::Column::TenantId.eq(it));
+            let select = contact::Entity::find().apply_if(own, QueryFilter::filter);
+            let mut select = select.cursor_by(contact::Column::Id);
             for row in select.after(id).first(1000).all(&app.db).await? {
-                page.rows.push(customer_entry(row.id, Some(&row)));
+                page.rows.push(contact_entry(row.id, Some(&row)));
             }
             page.next.loaded = Some(page.rows.last().map_or(Key::Invoice(0), |it| it.0));
         }
@@ -94,9 +94,9 @@ async fn read(app: &App, tenant: Option<i32>, place: Place) -> Result<Page> {
         load(app, tenant, after, &mut page).await?;
         return Ok(page);
     }
-    let mut topics = vec!["shop.customer.*".to_owned(), "shop.invoice.*".to_owned()];
+    let mut topics = vec!["shop.contact.*".to_owned(), "shop.invoice.*".to_owned()];
     if let Some(tenant) = tenant {
-        topics = tenant_topics::<customer::Entity>(tenant)?;
+        topics = tenant_topics::<contact::Entity>(tenant)?;
         topics.extend(tenant_topics::<invoice::Entity>(tenant)?);
     }
     match app.feed.pull(&page.next.position, topics, 1000).await? {
@@ -106,20 +106,19 @@ async fn read(app: &App, tenant: Option<i32>, place: Place) -> Result<Page> {
             status,
         } => {
             for event in events {
-                page.rows
-                    .push(if event.topic.starts_with("shop.customer.") {
-                        let change = EntityChange::<customer::Entity>::load(event, &app.db).await?;
-                        customer_entry(*change.key(), change.after())
-                    } else {
-                        let change = EntityChange::<invoice::Entity>::load(event, &app.db).await?;
-                        invoice_entry(*change.key(), change.after())
-                    });
+                page.rows.push(if event.topic.starts_with("shop.contact.") {
+                    let change = EntityChange::<contact::Entity>::load(event, &app.db).await?;
+                    contact_entry(*change.key(), change.after())
+                } else {
+                    let change = EntityChange::<invoice::Entity>::load(event, &app.db).await?;
+                    invoice_entry(*change.key(), change.after())
+                });
             }
             (page.next.position, page.status) = (position, status);
         }
         Pulled::Reload { position, .. } => {
             (page.reset, page.next.version, page.next.position) = (true, VERSION, position);
-            page.next.loaded = Some(Key::Customer(0)); // below all ids
+            page.next.loaded = Some(Key::Contact(0)); // below all ids
         }
     }
     Ok(page)
@@ -291,12 +290,12 @@ mod tests {
         impl ActiveModelBehavior for ActiveModel {}
     }
 
-    pub(super) mod customer {
+    pub(super) mod contact {
         use sea_orm::entity::prelude::*;
 
         #[sea_orm::model]
         #[derive(Clone, Debug, PartialEq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
-        #[sea_orm(table_name = "sync_customer")]
+        #[sea_orm(table_name = "sync_contact")]
         #[hare(capture(app = "shop"))]
         pub struct Model {
             #[sea_orm(primary_key, auto_increment = false)]
@@ -312,7 +311,7 @@ mod tests {
     /// no events.
     async fn shop(t: &TestDb) -> App {
         t.create_table(invoice::Entity).await;
-        t.create_table(customer::Entity).await;
+        t.create_table(contact::Entity).await;
         t.execute("INSERT INTO invoice VALUES (1, 1, 'open'), (2, 1, 'open'), (3, 10, 'open')")
             .await;
         let (db, feed) = (t.db.clone(), LiveFeed::new(t.db.clone()));
@@ -372,14 +371,14 @@ mod tests {
                 .await
                 .into_iter();
             let invoices = invoices.map(|(id, it)| (Key::Invoice(id), json!({"status": it})));
-            let live = "(SELECT id, name AS status FROM sync_customer \
+            let live = "(SELECT id, name AS status FROM sync_contact \
                         WHERE tenant_id = 1 AND NOT is_deleted) AS c";
-            let customers = statuses(&t, live).await.into_iter();
-            let customers = customers.map(|(id, it)| (Key::Customer(id), json!({"name": it})));
-            assert!(copy.rows == HashMap::from_iter(invoices.chain(customers)));
+            let contacts = statuses(&t, live).await.into_iter();
+            let contacts = contacts.map(|(id, it)| (Key::Contact(id), json!({"name": it})));
+            assert!(copy.rows == HashMap::from_iter(invoices.chain(contacts)));
         };
-        let customers = "(1, 1, 'Ada', FALSE), (2, 1, 'Bo', TRUE), (3, 10, 'Cy', FALSE)";
-        t.execute(&format!("INSERT INTO sync_customer VALUES {customers}"))
+        let contacts = "(1, 1, 'Ada', FALSE), (2, 1, 'Bo', TRUE), (3, 10, 'Cy', FALSE)";
+        t.execute(&format!("INSERT INTO sync_contact VALUES {contacts}"))
             .await;
         let mut copy = Replica::default();
         assert_converges(&mut copy).await;
@@ -399,8 +398,8 @@ mod tests {
         }
 
         // A soft delete, and its reversal.
-        let flip = Expr::col(customer::Column::IsDeleted).not();
-        let flip = customer::Entity::update_many().col_expr(customer::Column::IsDeleted, flip);
+        let flip = Expr::col(contact::Column::IsDeleted).not();
+        let flip = contact::Entity::update_many().col_expr(contact::Column::IsDeleted, flip);
         flip.exec(&app.db).await.unwrap();
         assert_converges(&mut copy).await;
 

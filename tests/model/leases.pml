@@ -97,6 +97,7 @@
 #define HAS(set, e) (((set) >> (e)) & 1)
 #define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2))
 #define FIRST(set) ((set) & (8 - (set)))
+#define AFTER_FIRST(set) ((set) & 1 -> 6 : ((set) & 2 -> 4 : 0))
 #define AFTER(set) ((set) > 3 -> 0 : ((set) > 1 -> 4 : ((set) -> 6 : 0)))
 #define NUMBER(one) ((one) == 4 -> 3 : (one))
 #define HELD(e) (state[e] == PENDING && token[e] == ME)
@@ -342,7 +343,7 @@ proctype relay(byte r) provided (!logged && (LOCAL(r) || !LOCAL(1 - r))) {
   :: d_step { C.pc == Fail && C.to_fail && CAN_FAIL ->
        record_loss(r, (NO_DOUBT -> 0 : C.to_fail)); C.to_fail = 0; clear() }
   :: d_step { C.pc == Fail && !C.to_fail ->
-       n = C.sent & C.all_lost; C.later = AFTER(n); C.sent = 0;
+       n = C.sent & C.all_lost; C.later = AFTER_FIRST(n); C.sent = 0;
        C.pc = (C.later -> Search : Done); clear() }
 
   /* store/subscriptions/late_sends.rs. Without STRICT, the logged loss has ended the search. */

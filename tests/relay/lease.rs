@@ -160,7 +160,11 @@ async fn a_stolen_lease_is_not_taken_back_and_its_event_is_not_sent(t: TestDb) {
     let outcome = within(polling).await.unwrap().unwrap();
     assert_eq!((outcome.claimed, outcome.delivered), (2, 1));
     assert!(sends.is_empty(), "another relay now holds the second event");
-    assert_eq!(row(&t, behind).await, before[1]);
+    // The other relay's send may have been overtaken, so it must not be recorded.
+    let mut after = row(&t, behind).await;
+    assert_ne!(after.lease_token, before[1].lease_token);
+    after.lease_token = before[1].lease_token;
+    assert_eq!(after, before[1]);
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]

@@ -223,6 +223,8 @@ async fn a_late_permanent_failure_behind_a_skipped_event_is_logged(t: TestDb) {
     assert_eq!(second.flush(10).await.unwrap().delivered, 2);
     let error = DeliveryError::failed("no response").permanent();
     late.answer.send(Err(error)).unwrap();
+    let repeated = sends.next().await.accept();
+    assert_eq!(repeated.sequence, late.event.sequence + 1);
     within(polling).await.unwrap().unwrap();
     assert!(has_logged_loss(&late.event));
 }

@@ -189,7 +189,8 @@ async fn the_delivery_keeps_the_handlers_error_and_fails_other_events(t: Noteboo
     assert!(OutboxDelivery::<outbox::Model>::sends_individually(
         &delivery
     ));
-    let own = update_event(&t, "notebook.Note", json!(1), json!({"id": 1, "text": "a"})).await;
+    let row = json!({"id": 1, "text": "a", "meta": null});
+    let own = update_event(&t, "notebook.Note", json!(1), row).await;
     assert!(delivery.deliver(&own).await.unwrap_err().is_unavailable());
 
     let other = update_event(&t, "other.Note", json!(1), json!({})).await;
@@ -255,7 +256,8 @@ async fn an_unknown_label_fails_unless_it_is_listed(t: Notebook) {
     let delivery = delivery.skip_labels(["other.Note", "notebook.Note"]);
     delivery.deliver(&unknown).await.unwrap();
     assert!(received.is_empty());
-    let own = update_event(&t, "notebook.Note", json!(1), json!({"id": 1, "text": "a"})).await;
+    let row = json!({"id": 1, "text": "a", "meta": null});
+    let own = update_event(&t, "notebook.Note", json!(1), row).await;
     delivery.deliver(&own).await.unwrap();
     received.try_recv().unwrap();
 }

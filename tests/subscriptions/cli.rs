@@ -7,7 +7,9 @@ use hare_seaorm::{MemoryDelivery, OutboxRelay, Subscription};
 use hare_seaorm_tests::bench::{MINUTE, at, write};
 use hare_seaorm_tests::cli::{objects, redis_url, run, run_at_a_terminal};
 use hare_seaorm_tests::service::kafka_broker;
-use hare_seaorm_tests::subscriptions::{disable_hook, flush, relay_for, write_scheduled};
+use hare_seaorm_tests::subscriptions::{
+    disable_hook, expire_missed_event, flush, relay_for, write_scheduled,
+};
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, unique_name};
 use serde_json::{Value as Json, json};
 
@@ -628,7 +630,13 @@ async fn enable_needs_exactly_one_choice_and_sends_the_missed_events(t: TestDb) 
         "--send-missed",
         "--skip-missed",
     ];
-    assert_prints(&t, &enable[..3], 2, &["--send-missed|--skip-missed"]).await;
+    assert_prints(
+        &t,
+        &enable[..3],
+        2,
+        &["--send-missed|--send-retained|--skip-missed"],
+    )
+    .await;
     assert_prints(&t, &enable, 2, &["cannot be used with"]).await;
     assert_prints(
         &t,
@@ -644,6 +652,16 @@ async fn enable_needs_exactly_one_choice_and_sends_the_missed_events(t: TestDb) 
     assert_eq!(flush(&relay).await.delivered, 1);
     let listed = fields(&t, &["subscriptions", "list"], &["state", "disabled"]).await;
     assert_eq!(listed, json!([["served", null]]));
+}
+
+#[on_backends(sqlite)]
+async fn enable_sends_the_rest_only_if_the_gap_is_accepted(t: TestDb) {
+    let (relay, _) = disable_hook(&t, "refused").await;
+    expire_missed_event(&t, &relay).await;
+    let enable = |choice| ["subscriptions", "enable", "hook", choice];
+    assert_prints(&t, &enable("--send-missed"), 2, &["--send-retained"]).await;
+    assert_prints(&t, &enable("--send-retained"), 0, &["is enabled"]).await;
+    assert_eq!(flush(&relay).await.delivered, 1);
 }
 
 #[on_backends(sqlite)]

@@ -5,8 +5,9 @@ use std::panic::AssertUnwindSafe;
 use futures_util::FutureExt;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::{self, TestClock};
-use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::bench::{MINUTE, write};
+use hare_seaorm::{DeliveryError, MemoryDelivery, OutboxRelay, Start, Subscription};
+use hare_seaorm_tests::bench::{MINUTE, manual_handler, write};
+use hare_seaorm_tests::consumers::Mode;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 /// Returns the topics of the delivered events, the pending events and the dead letters.
@@ -76,6 +77,22 @@ async fn flush_fails_a_test_whose_handler_panics_or_fails(t: TestDb) {
             .await;
         let message = panic.unwrap_err().downcast::<String>().unwrap();
         assert!(message.contains(error), "{message}");
+    }
+}
+
+#[on_every_backend]
+async fn flush_fails_a_test_whose_receiver_is_unavailable(t: TestDb) {
+    for mode in Mode::ALL {
+        let queue = mode.queue(&t).await;
+        queue.write([0]).await;
+        let (delivery, mut sends) = manual_handler();
+        let relay = queue.relay(delivery);
+        let flushing = tokio::spawn(async move { testing::flush(&relay).await });
+        let error = DeliveryError::unavailable("connection refused");
+        sends.next().await.fail(error);
+        let panic = flushing.await.unwrap_err().into_panic();
+        let message = panic.downcast::<String>().unwrap();
+        assert!(message.contains("connection refused"), "{message}");
     }
 }
 

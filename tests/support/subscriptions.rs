@@ -142,6 +142,16 @@ pub async fn disable_hook(t: &TestDb, error: &'static str) -> (OutboxRelay, Memo
     (relay, delivery)
 }
 
+/// Lets an event expire that the disabled `hook` has missed, and writes another.
+pub async fn expire_missed_event(t: &TestDb, relay: &OutboxRelay) {
+    let clock = TestClock::new();
+    clock.advance(24 * HOUR);
+    let deleted = admin(t).clock(clock).cleanup_published(HOUR).await;
+    assert_eq!(deleted.unwrap(), 2);
+    write(t, "order", None).await;
+    flush(relay).await;
+}
+
 pub fn health_of(health: RelayHealth, name: &str) -> Option<ReceiverHealth> {
     let mut receivers = health.receivers.into_iter();
     receivers.find(|receiver| receiver.name == name)

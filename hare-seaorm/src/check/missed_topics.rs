@@ -69,8 +69,8 @@ impl Writers {
     /// Adds a problem for each entity whose topics a subscription has only under another app.
     ///
     /// Another service can have an entity of the same name, which the fields of its events show. If
-    /// they leave that open, a declared subscription must name the entity, and the outbox must never
-    /// have had its current topics.
+    /// they leave that open, a declared subscription must name the entity, and the outbox must
+    /// never have had its current topics.
     pub(crate) async fn find_moves(
         &self,
         served: &[Served],
@@ -87,9 +87,9 @@ impl Writers {
             return Ok(());
         }
         let patterns = served.iter().flat_map(|it| &it.stored);
-        let named = BTreeSet::from_iter(patterns.map(ToString::to_string));
-        let recent = Survey::Store(store).recent_topics().await?;
-        let apps = (named.iter().chain(recent.keys())).filter_map(|it| Some(it.split_once('.')?.0));
+        let mut seen = BTreeSet::from_iter(patterns.map(ToString::to_string));
+        seen.extend(Survey::Store(store).recent_topics().await?.into_keys());
+        let apps = seen.iter().filter_map(|it| Some(it.split_once('.')?.0));
         for (app, entity) in BTreeSet::from_iter(apps)
             .into_iter()
             .cartesian_product(movable)
@@ -99,14 +99,10 @@ impl Writers {
                 [&label, &entity.label].map(|it| topic_parts(entity, it, ""));
             let is_declared =
                 |it: &&AnyEntity| it.labels().any(|it| it.eq_ignore_ascii_case(&label));
-            if start == own || start.len() <= app.len() + 1 || self.0.iter().any(is_declared) {
-                continue;
-            }
-            if !named
-                .iter()
-                .chain(recent.keys())
-                .any(|it| it.starts_with(&start))
-            {
+            let next = seen.range::<String, _>(&start..).next();
+            let is_seen =
+                start.len() > app.len() + 1 && next.is_some_and(|it| it.starts_with(&start));
+            if !is_seen || start == own || self.0.iter().any(is_declared) {
                 continue;
             }
             let names_it = |it: &Served| {

@@ -431,8 +431,9 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     #[cfg(feature = "testing")]
-    pub(crate) fn store(&self) -> crate::store::Store {
-        self.outbox.store()
+    pub(crate) async fn last_errors(&self) -> Result<Vec<String>, Error> {
+        let of_subscriptions = matches!(self.mode, Mode::Subscriptions(_));
+        self.outbox.store().last_errors(of_subscriptions).await
     }
 
     fn context(&self) -> RunContext {

@@ -147,7 +147,7 @@ async fn rollbacks_and_rare_topics_do_not_stop_paging(t: TestDb) {
     age_events(&t).await;
     let mut reader = Reader::at(&t, "*", &start);
     reader.expect(&written).await;
-    assert_eq!(reader.position.split('.').count(), 8, "a gap is open");
+    assert_eq!(reader.position.split('.').count(), 13, "a gap is open");
     Reader::at(&t, "rare", &start).expect(&[25_000]).await;
 }
 

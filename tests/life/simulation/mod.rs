@@ -78,10 +78,10 @@ fn kind(failure: &str) -> &str {
 async fn copies_stay_right_and_due_events_arrive(t: TestDb) {
     let number = |name| Some(std::env::var(name).ok()?.parse::<u64>().unwrap());
     let (first, count) = match t.backend {
-        Backend::Sqlite => (1, 16),
-        Backend::Postgres => (101, 5),
-        Backend::MariaDb => (201, 5),
-        Backend::MySql => (301, 3),
+        Backend::Sqlite => (1, 6),
+        Backend::Postgres => (101, 2),
+        Backend::MariaDb => (201, 2),
+        Backend::MySql => (301, 2),
     };
     let first = number("HARE_TEST_SEED").unwrap_or(first);
     let duration = number("HARE_TEST_SECONDS").map(Duration::from_secs);

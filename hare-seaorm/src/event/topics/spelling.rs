@@ -128,8 +128,13 @@ pub(crate) fn normalize(topic: &str) -> String {
 /// digit means another tenant or version.
 pub(crate) fn resembles(a: &str, b: &str) -> bool {
     let digits = |text: &str| text.replace(|it: char| !it.is_ascii_digit(), "");
+    // One typo leaves the start or the end as it is, which is much cheaper to test.
+    let (a_bytes, b_bytes) = (a.as_bytes(), b.as_bytes());
+    let shares_end = a_bytes.first_chunk::<3>() == b_bytes.first_chunk()
+        || a_bytes.last_chunk::<3>() == b_bytes.last_chunk();
     a == b
-        || (a.chars().count() >= MIN_LENGTH_FOR_TYPO
+        || (shares_end
+            && a.chars().count() >= MIN_LENGTH_FOR_TYPO
             && strsim::osa_distance(a, b) == 1
             && digits(a) == digits(b))
 }

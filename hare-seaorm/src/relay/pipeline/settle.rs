@@ -33,7 +33,6 @@ use crate::store::queue::attempts::NewAttempt;
 use crate::store::queue::failure_events::MAX_FAILURE_EVENTS;
 use crate::store::queue::publish::{Claimant, Conflicts, EventRef, SentEvent};
 use crate::store::queue::settle::Deferral;
-use crate::store::subscriptions::LateSend;
 use crate::store::write::not_before;
 
 /// The recorded outcomes of one or more batches.
@@ -107,8 +106,9 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
         &mut self,
         mut outcomes: Outcomes<E::Model>,
     ) -> (Settled, BTreeSet<String>) {
+        let sent = Vec::from_iter(outcomes.sent());
         if self.is_abandoned {
-            return (self.abandon(outcomes.sent().collect()), BTreeSet::new());
+            return (self.abandon(sent), BTreeSet::new());
         }
         // This comes first, so that a crash repeats the send instead of losing a success.
         let now = self.claimed_at + self.time_since(self.claimed_at);
@@ -152,8 +152,6 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
 
         self.write_reports(&outcomes.reports).await;
         self.report_lost_leases();
-        let failed = outcomes.failed.iter().map(|(event, _)| event);
-        let sent = Vec::from_iter(failed.chain(&outcomes.delivered));
         self.repeat_after_late_sends(sent).await;
         if is_disabled {
             self.wake_other_queues().await;
@@ -183,16 +181,15 @@ impl<'a, E: OutboxEntity> Settler<'a, E> {
     }
 
     /// Queues the events again that another claim may have delivered before one of `sent` arrived.
-    async fn repeat_after_late_sends(&mut self, mut sent: Vec<&E::Model>) {
-        sent.retain(|event| self.leases.may_be_overtaken(event.sequence()));
+    async fn repeat_after_late_sends(&mut self, mut sent: Vec<i64>) {
+        sent.retain(|&sequence| self.leases.may_be_overtaken(sequence));
         // After an error, further attempts would only delay the relay's recovery.
         if sent.is_empty() || self.settled.error.is_some() {
             return;
         }
-        sent.sort_unstable_by_key(|event| event.sequence());
-        let late = Vec::from_iter(sent.into_iter().filter_map(LateSend::of));
+        sent.sort_unstable();
         let queue = self.queue;
-        let repeat = || queue.store.repeat_after(&late).boxed();
+        let repeat = || queue.store.repeat_after(&sent).boxed();
         let repeated = queue.with_retries(repeat).await;
         self.has_repeats |= self.settled.keep_error(repeated) == Some(true);
     }

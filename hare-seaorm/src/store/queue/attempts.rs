@@ -121,18 +121,20 @@ impl Store {
         Ok(attempts.into_iter().filter_map(of_this_queue).collect())
     }
 
-    /// Returns the errors of the last `count` failed attempts of any event.
+    /// Returns the errors of some undelivered events.
     #[cfg(feature = "testing")]
-    pub(crate) async fn newest_errors(&self, count: usize) -> Result<Vec<String>, Error> {
-        let query = sql!(
-            "SELECT error FROM hare_attempt ORDER BY id DESC LIMIT {count}",
-            count = number(count)
+    pub(crate) async fn last_errors(&self, of_subscriptions: bool) -> Result<Vec<String>, Error> {
+        let table = match of_subscriptions {
+            true => table_sql!(&self.names, "{delivery_table}"),
+            false => table_sql!(&self.names, "{outbox_table}"),
+        };
+        let query = statement!(
+            &self.names,
+            "SELECT DISTINCT last_error FROM {queues} WHERE published_at IS NULL AND last_error IS NOT NULL LIMIT 10",
+            queues = table
         );
-        let query = query.into_statement(self.backend());
-        self.all("reading failed attempts", query, |row| {
-            row.try_get("", "error")
-        })
-        .await
+        let decode = |row: &QueryResult| row.try_get("", "last_error");
+        self.all("reading failed attempts", query, decode).await
     }
 }
 

@@ -19,32 +19,23 @@ use uuid::Uuid;
 use super::resend::reset_statement;
 use super::retained::{decode, events_statement};
 use crate::error::{Error, is_denied};
-use crate::event::OutboxEvent;
 use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::store::queue::publish::{EventRef, RowFilter};
 use crate::store::run::{Store, model};
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{Fragment, max_list_len, number, padded, statement};
+use crate::store::sql::{
+    Fragment, in_sequences, max_list_len, number, padded, statement, unindexed,
+};
 
 const DURING: &str = "repeating the events after a late send";
 
 /// An event with an ordering key that a relay has sent without holding its lease to the end.
-pub(crate) struct LateSend<'a> {
+#[derive(FromQueryResult)]
+struct LateSend {
     sequence: i64,
-    key: &'a str,
-    topic: &'a str,
+    ordering_key: String,
+    topic: String,
     created_at: DateTimeUtc,
-}
-
-impl<'a> LateSend<'a> {
-    pub(crate) fn of(event: &'a impl OutboxEvent) -> Option<Self> {
-        Some(Self {
-            sequence: event.sequence(),
-            key: event.ordering_key()?,
-            topic: event.topic(),
-            created_at: event.created_at(),
-        })
-    }
 }
 
 #[derive(FromQueryResult)]
@@ -56,12 +47,13 @@ struct Row {
 
 impl Store {
     /// Makes the events pending that follow one of `sent` in its key, and that other claims have
-    /// sent. `sent` must be in sequence order. Returns whether there were any.
-    pub(crate) async fn repeat_after(&self, sent: &[LateSend<'_>]) -> Result<bool, Error> {
+    /// sent. The sequences `sent` must be in order. Returns whether there were any.
+    pub(crate) async fn repeat_after(&self, sent: &[i64]) -> Result<bool, Error> {
         let (names, mut has_repeated) = (&self.names, false);
-        let last_sent = Vec::from_iter(sent.iter().rev().unique_by(|send| send.key));
-        for chunk in last_sent.chunks(max_list_len(self.backend())) {
-            let mut open = self.with_all_successors(chunk).await?;
+        for chunk in sent.chunks(max_list_len(self.backend())) {
+            let query = sent_statement(names, chunk);
+            let sent = self.all(DURING, query, model::<LateSend>).await?;
+            let mut open = self.with_all_successors(&sent).await?;
             let mut after = open.values().copied().min();
             // The last query finds the events that were claimed before the others became pending.
             while let Some(sequence) = after.filter(|_| !open.is_empty()) {
@@ -92,15 +84,16 @@ impl Store {
         Ok(has_repeated)
     }
 
-    /// Returns the keys and sequences of those of `sent` whose later events are all retained. The
+    /// Returns the first sequence of each key in `sent` whose later events are all retained. The
     /// topics of a key are taken to have the same first word, as an entity's and its children's do.
     async fn with_all_successors<'a>(
         &self,
-        sent: &[&LateSend<'a>],
+        sent: &'a [LateSend],
     ) -> Result<HashMap<&'a str, i64>, Error> {
         let mut retained = HashMap::new();
-        let first_word = |send: &&&LateSend<'a>| send.topic.split('.').next().unwrap_or_default();
-        for (word, sends) in sent.iter().into_group_map_by(first_word) {
+        let first_word = |send: &&'a LateSend| send.topic.split('.').next().unwrap_or_default();
+        let first_sends = sent.iter().unique_by(|send| &send.ordering_key);
+        for (word, sends) in first_sends.into_group_map_by(first_word) {
             let topics = TopicFilter::including(vec![TopicPattern::Prefix(word.to_owned())]);
             let horizon = match self.for_outbox().horizon_of_topics(&topics).await {
                 // Only a relay without retention can lack the privilege.
@@ -108,7 +101,7 @@ impl Store {
                 horizon => horizon?,
             };
             let sends = sends.into_iter().filter(|it| horizon < Some(it.created_at));
-            retained.extend(sends.map(|send| (send.key, send.sequence)));
+            retained.extend(sends.map(|send| (&*send.ordering_key, send.sequence)));
         }
         Ok(retained)
     }
@@ -123,6 +116,16 @@ impl Store {
         let erased = events.filter_map(|(event, is_erased)| is_erased.then_some(event.sequence));
         Ok(erased.collect())
     }
+}
+
+fn sent_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.sequence, o.ordering_key, o.topic, o.created_at FROM {outbox_table} AS o{by_primary}\
+         \nWHERE {is_listed} AND {has_key} ORDER BY o.sequence",
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+        has_key = unindexed(names.backend, &Fragment::text("o.ordering_key IS NOT NULL")),
+    )
 }
 
 /// Builds the query for the delivered and the leased events of `keys`. A dispatched event of an
@@ -163,6 +166,7 @@ mod tests {
             id: Uuid::nil(),
         };
         vec![
+            sent_statement(names, &[1, 3]),
             later_statement(names, &["key".to_owned()], 1),
             revoke_statement(names, &[event]),
         ]

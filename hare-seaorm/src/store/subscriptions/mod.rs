@@ -66,7 +66,6 @@ pub(crate) use disabling::Recorded;
 pub(crate) use discard::InFlight;
 pub(crate) use dispatch::{DispatchOptions, Dispatched};
 pub(crate) use due_later::ScheduledEvents;
-pub(crate) use late_sends::LateSend;
 pub(crate) use overview::{SERVED_INTERVAL, SubscriptionBacklog};
 pub(crate) use registry::new_id;
 pub(super) use registry::{claim_columns, decode_set, list_statement, subscription_marker};
