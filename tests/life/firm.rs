@@ -84,12 +84,9 @@ pub async fn create_tables(t: &TestDb) -> Connection {
 /// Inserts or updates a row of an entity, by setting the given fields.
 macro_rules! save {
     ($db:expr, $entity:ident, $id:expr, $($field:ident: $value:expr),+) => {{
-        #[allow(clippy::needless_update, reason = "some calls set every field")]
-        let row = $entity::ActiveModel {
-            id: sea_orm::Set($id),
-            $($field: sea_orm::Set($value),)+
-            ..Default::default()
-        };
+        let mut row = <$entity::ActiveModel as Default>::default();
+        row.id = sea_orm::Set($id);
+        $(row.$field = sea_orm::Set($value);)+
         match $entity::Entity::find_by_id($id).one($db).await.unwrap() {
             Some(_) => row.update($db).await.unwrap(),
             None => row.insert($db).await.unwrap(),

@@ -106,7 +106,7 @@ impl Debts {
     }
 
     pub fn require_all_arrived(&self) -> Result<()> {
-        for owed in self.0.iter().filter(|it| !it.has_arrived && !it.is_waived) {
+        if let Some(owed) = self.0.iter().find(|it| !it.has_arrived && !it.is_waived) {
             let Owed {
                 consumer, event, ..
             } = owed;

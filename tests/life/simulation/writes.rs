@@ -92,12 +92,16 @@ impl World<'_> {
                 }
                 save!(db, invoice_line, id, status: status, invoice_id: id / 2);
             }
-            Write::Delete(entity, id) => drop(match entity {
-                Entity::Account if has_field => account::Entity::delete_by_id(id).exec(db).await?,
-                Entity::Account => old_account::Entity::delete_by_id(id).exec(db).await?,
-                Entity::Invoice => invoice::Entity::delete_by_id(id).exec(db).await?,
-                Entity::Line => invoice_line::Entity::delete_by_id(id).exec(db).await?,
-            }),
+            Write::Delete(entity, id) => {
+                let _ = match entity {
+                    Entity::Account if has_field => {
+                        account::Entity::delete_by_id(id).exec(db).await?
+                    }
+                    Entity::Account => old_account::Entity::delete_by_id(id).exec(db).await?,
+                    Entity::Invoice => invoice::Entity::delete_by_id(id).exec(db).await?,
+                    Entity::Line => invoice_line::Entity::delete_by_id(id).exec(db).await?,
+                };
+            }
             Write::Mail => {
                 drop(outbox::enqueue(db, OutboxMessage::new("mail.sent", &number)?).await?)
             }

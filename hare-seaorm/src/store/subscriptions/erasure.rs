@@ -5,7 +5,7 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, FromQueryResult, Statement};
 use uuid::Uuid;
 
-use super::retention::{is_unneeded, nobody_is_copying};
+use super::retention::is_unneeded;
 use crate::connection::Conn;
 use crate::store::history::{ReadMode, STORED_EVENT_COLUMNS, StoredEvent, Unpublished};
 use crate::store::queue::publish::{EventRef, RowFilter};
@@ -32,12 +32,16 @@ pub(crate) async fn copying_subscription(
     conn: Conn<'_>,
     names: &TableNames,
 ) -> Result<Option<String>, DbErr> {
-    let row = conn.query_one_raw(copying_statement(names)).await?;
+    let row = conn
+        .query_one_raw(copying_query(names).into_statement(names.backend))
+        .await?;
     row.map(|row| row.try_get("", "name")).transpose()
 }
 
-fn copying_statement(names: &TableNames) -> Statement {
-    statement!(
+/// Builds the query for a subscription that is still to copy the retained events. One that is
+/// getting its missed events omits the erased ones, so an erasure does not wait for it.
+fn copying_query(names: &TableNames) -> Fragment {
+    table_sql!(
         names,
         "SELECT s.name FROM {subscription_table} AS s\
          \nWHERE s.outbox = {outbox_key} AND s.start_mode = 'retained' AND NOT s.is_started LIMIT 1",
@@ -60,10 +64,10 @@ fn needed_statement(names: &TableNames, events: &[EventRef]) -> Statement {
         "SELECT o.id, o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AS is_dead\
          \nFROM {table} AS o{by_primary}\
          \nWHERE {is_listed} AND (o.published_at IS NOT NULL AND {is_unneeded}\
-         \n  AND {nobody_is_copying}) IS NOT TRUE",
+         \n  AND NOT EXISTS ({copying})) IS NOT TRUE",
         is_listed = RowFilter::ById(events).condition(names.backend, "o."),
         is_unneeded = is_unneeded(names, std::time::Duration::ZERO),
-        nobody_is_copying = nobody_is_copying(names),
+        copying = copying_query(names),
     )
 }
 
@@ -210,7 +214,7 @@ mod tests {
         });
         let keys = ["library.Loan:7".to_owned()];
         vec![
-            copying_statement(names),
+            copying_query(names).into_statement(names.backend),
             needed_statement(names, &events),
             undelivered_statement(names, &events),
             unpublished_statement(names, &events, ReadMode::LatestCommitted),
