@@ -147,7 +147,7 @@ pub async fn expire_missed_event(t: &TestDb, relay: &OutboxRelay) {
     let clock = TestClock::new();
     clock.advance(24 * HOUR);
     let deleted = admin(t).clock(clock).cleanup_published(HOUR).await;
-    assert_eq!(deleted.unwrap(), 2);
+    assert_eq!(deleted.unwrap(), 3, "two orders and the notice");
     write(t, "order", None).await;
     flush(relay).await;
 }

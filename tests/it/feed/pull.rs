@@ -139,16 +139,16 @@ async fn a_pull_waits_only_if_too_many_gaps_are_open(t: TestDb) {
 
 #[on_every_backend]
 async fn rollbacks_and_rare_topics_do_not_stop_paging(t: TestDb) {
-    let start = Reader::start(&t, "*").await.position;
+    let mut reader = Reader::start(&t, "*").await;
+    let mut rare = Reader::start(&t, "rare").await;
     let mut written = Vec::from_iter((3..=1001).step_by(2));
     written.extend([25_000, 1_000_000_000_000]);
     insert(&t, &t.db, &written).await;
     set(&t, 25_000, "topic = 'rare'").await;
     age_events(&t).await;
-    let mut reader = Reader::at(&t, "*", &start);
     reader.expect(&written).await;
     assert_eq!(reader.position.split('.').count(), 13, "a gap is open");
-    Reader::at(&t, "rare", &start).expect(&[25_000]).await;
+    rare.expect(&[25_000]).await;
 }
 
 #[on_backends(postgres, sqlite)]
