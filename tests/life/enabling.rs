@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use hare_seaorm::admin::MissedEvents;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{DeliveryError, Error, MemoryDelivery, OutboxRelay, Subscription};
+use hare_seaorm::{
+    DeadLetterPolicy, DeliveryError, Error, MemoryDelivery, OutboxRelay, Subscription,
+};
 use hare_seaorm_tests::bench::{MINUTE, SECOND, message, write, write_messages};
 use hare_seaorm_tests::subscriptions::{
     HOUR, admin, assert_error, empty_relay, flush, status_of, taken_by_key,
@@ -23,11 +25,15 @@ struct Bench {
 
 impl Bench {
     async fn make(backend: Backend) -> Self {
-        let (t, clock) = (TestDb::new(backend).await, TestClock::new());
-        let hook = MemoryDelivery::new();
+        Self::with_policy(TestDb::new(backend).await, DeadLetterPolicy::Block).await
+    }
+
+    async fn with_policy(t: TestDb, policy: DeadLetterPolicy) -> Self {
+        let (clock, hook) = (TestClock::new(), MemoryDelivery::new());
         let subscription = Subscription::new("hook", hook.clone())
             .topics(["order", "mail"])
             .retry_delays([HOUR; 3])
+            .dead_letter_policy(policy)
             .disable_after(HOUR);
         let relay = empty_relay(&t.db).clock(clock.clone());
         let relay = relay.subscribe(subscription);
@@ -103,6 +109,28 @@ async fn a_deleted_event_of_another_topic_withholds_no_missed_event(bench: Bench
 
     assert!(bench.enable(MissedEvents::Send).await.unwrap());
     assert_eq!(bench.flush_after(SECOND).await, missed);
+}
+
+#[on_every_backend]
+async fn a_deleted_event_withholds_only_the_dead_letter_that_it_has_overtaken(t: TestDb) {
+    let bench = Bench::with_policy(t, DeadLetterPolicy::Skip).await;
+    let pending = bench.write("order").await;
+    let skipped = write(&bench.t, "order", Some("mail")).await;
+    let overtaking = bench.write("mail").await;
+    bench.hook.fail_when(move |event| {
+        let error = DeliveryError::failed("refused");
+        match event.sequence {
+            sequence if sequence == skipped => Some(error.permanent()),
+            sequence => (sequence == pending).then_some(error),
+        }
+    });
+    assert_eq!(bench.flush_after(SECOND).await, [overtaking]);
+    bench.flush_after(HOUR + MINUTE).await;
+    bench.disable().await;
+    assert_eq!(bench.clean_up("mail", Duration::ZERO).await, 1);
+
+    assert!(bench.enable(MissedEvents::Send).await.unwrap());
+    assert_eq!(bench.flush_after(SECOND).await, [pending]);
 }
 
 #[on_every_backend]

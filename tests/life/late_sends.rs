@@ -83,16 +83,16 @@ async fn a_later_event_that_is_in_flight_is_sent_again(t: TestDb) {
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
 async fn nothing_is_repeated_if_the_last_event_of_the_key_may_be_deleted(t: TestDb) {
     let queue = Mode::Direct.queue(&t).await;
-    for (deleted, repeated) in [("mail.sent", 2), ("shop.deleted", 0)] {
-        write(&t, "shop.inserted", Some(deleted)).await;
+    for (deleted, repeated) in [("shop.mail.sent", 2), ("shop.order.deleted", 0)] {
+        write(&t, "shop.order.inserted", Some(deleted)).await;
         let (delivery, mut sends) = manual_handler();
         let suspended = queue.relay(delivery);
         let polling = tokio::spawn(async move { suspended.poll_once().await });
         let call = sends.next().await;
 
-        write(&t, "shop.updated", Some(deleted)).await;
-        write(&t, "shop.deleted", Some(deleted)).await;
-        write(&t, "mail.sent", None).await;
+        write(&t, "shop.order.updated", Some(deleted)).await;
+        write(&t, "shop.order.deleted", Some(deleted)).await;
+        write(&t, "shop.mail.sent", None).await;
         let receiver = MemoryDelivery::new();
         let other = queue.relay(receiver.clone()).clock(later());
         let other = other.topic_retention(deleted, Retention::new().published(Duration::ZERO));

@@ -155,6 +155,26 @@ async fn a_null_that_an_upcast_converts_stays_null(t: TestDb) {
 }
 
 #[on_backends(sqlite)]
+async fn a_change_of_a_removed_field_does_not_clear_a_new_one(t: TestDb) {
+    let (_, seen) = (create_tables(&t).await, Seen::default());
+    let row = |fax: i32| json!({"id": 1, "status": "open", "fax": fax});
+    for fax in 0..2 {
+        let change = json!({
+            "model": "firm.Account", "operation": "update", "pk": 1, "changed": ["fax"],
+            "before": row(fax), "after": row(fax + 1), "occurred_at": "2026-01-01T00:00:00Z",
+        });
+        let message = OutboxMessage::new("firm.account.updated", &change).unwrap();
+        write_messages(&t, [message.ordering_key("firm.Account:1")]).await;
+    }
+    t.execute("INSERT INTO account VALUES (1, 'open', 'east')")
+        .await;
+    let remove = |row: &mut serde_json::Value| drop(row.as_object_mut().unwrap().remove("fax"));
+    let subscription = seen.subscription("search").upcast(remove);
+    flush(&empty_relay(&t.db).subscribe(subscription)).await;
+    assert_eq!(seen.take(), ["open east"; 2]);
+}
+
+#[on_backends(sqlite)]
 async fn decoding_without_the_database_makes_up_no_value(t: TestDb) {
     let db = create_tables(&t).await;
     save_new(&db, 1, "open", Some("east")).await;

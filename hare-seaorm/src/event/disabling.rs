@@ -14,6 +14,9 @@ const MAX_ERROR_CHARS: usize = 500;
 /// The longest interval at which a relay stores the successes of a subscription without failures.
 pub(crate) const MAX_SUCCESS_INTERVAL: Duration = Duration::from_mins(1);
 
+/// The maximum number of skipped dead letters that a disabling records.
+pub(crate) const MAX_SKIPPED: usize = 500;
+
 /// The event that a relay writes when it [disables](crate::Subscription::disable_after) a
 /// subscription.
 ///
@@ -116,9 +119,10 @@ pub(crate) struct RecentAttempts {
     /// The time of the latest retry that has been scheduled.
     retry_at: DateTimeUtc,
     enabled_at: DateTimeUtc,
-    /// When the newest dead letter that released its key was created, as of the last disabling.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) skipped_until: Option<DateTimeUtc>,
+    /// The sequences of the dead letters that had released their keys at the last disabling, newest
+    /// first. It has at most [`MAX_SKIPPED`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) skipped: Vec<i64>,
 }
 
 impl RecentAttempts {
@@ -127,15 +131,19 @@ impl RecentAttempts {
         Self {
             last_success_at: self.last_success_at,
             enabled_at: now,
-            skipped_until: self.skipped_until,
+            skipped: self.skipped.clone(),
             ..Self::default()
         }
     }
 
-    /// Returns a time after which no event was created that a delivered one has overtaken.
-    pub(crate) fn overtaken_until(&self) -> Option<DateTimeUtc> {
-        let last_success = self.last_success_at.map(|at| at + MAX_SUCCESS_INTERVAL);
-        last_success.min(self.skipped_until)
+    /// Returns the latest time at which a relay may have delivered an event.
+    pub(crate) fn may_have_succeeded_until(&self) -> Option<DateTimeUtc> {
+        self.last_success_at.map(|at| at + MAX_SUCCESS_INTERVAL)
+    }
+
+    /// Returns whether a later event of its key can have been delivered before this missed event.
+    pub(crate) fn may_have_skipped(&self, sequence: i64) -> bool {
+        Some(&sequence) < self.skipped.get(MAX_SKIPPED - 1) || self.skipped.contains(&sequence)
     }
 
     /// Adds `report`, and returns why the subscription must be disabled. Adding a report again has

@@ -78,10 +78,15 @@ impl Version {
         matches!(self.operation, Some(Operation::Insert | Operation::Delete))
     }
 
-    /// Returns true if the change may have set `column`. An upcast can convert any unknown field.
-    fn sets(&self, entity: &AnyEntity, column: &Column) -> bool {
-        let may_be_it =
-            |name: &String| column_of_field(entity, name).is_none_or(|it| it.name == column.name);
+    /// Returns true if the change may have set `column`. An upcast can convert an unknown field, and
+    /// one of the two rows then has the column.
+    fn sets(&self, entity: &AnyEntity, column: &Column, upcasts: &Upcasts) -> bool {
+        let has_column = |row: &HashMap<&'static str, Value>| row.contains_key(column.name);
+        let may_be_converted = !upcasts.functions.is_empty()
+            && (self.before.is_empty() || has_column(&self.before) || has_column(&self.after));
+        let may_be_it = |name: &String| {
+            column_of_field(entity, name).map_or(may_be_converted, |it| it.name == column.name)
+        };
         self.operation == Some(Operation::Insert) || self.changed.iter().any(may_be_it)
     }
 }
@@ -135,7 +140,7 @@ pub(super) async fn read_missing<M: OutboxEvent>(
     let mut earlier = None;
     for (column, substitute) in &own.substitutes {
         let mut value = row.as_ref().map(|row| row.get(column));
-        let sets = |it: &Version| it.sets(entity, column);
+        let sets = |it: &Version| it.sets(entity, column, upcasts);
         let next = later.iter().find(|it| it.is_insert_or_delete() || sets(it));
         if let Some(before) = next.and_then(|it| it.before.get(column.name)) {
             value = Some(before.clone());

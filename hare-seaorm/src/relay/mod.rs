@@ -431,7 +431,7 @@ impl<E: OutboxEntity> OutboxRelay<E> {
     }
 
     #[cfg(feature = "testing")]
-    pub(crate) async fn last_errors(&self) -> Result<Vec<String>, Error> {
+    pub(crate) async fn last_errors(&self) -> Result<Vec<(String, bool)>, Error> {
         let of_subscriptions = matches!(self.mode, Mode::Subscriptions(_));
         self.outbox.store().last_errors(of_subscriptions).await
     }

@@ -24,7 +24,8 @@ pub async fn flush<E: OutboxEntity>(relay: &OutboxRelay<E>) -> PollOutcome {
     if has_failed || outcome.released > 0 {
         let errors = relay.last_errors().await;
         let errors = errors.unwrap_or_else(|error| panic!("{}", fail(error)));
-        let (is_done, errors) = (!has_failed && errors.is_empty(), errors.join("; "));
+        let is_done = !has_failed && errors.iter().all(|&(_, is_dead)| is_dead);
+        let errors = Vec::from_iter(errors.into_iter().map(|(error, _)| error)).join("; ");
         assert!(is_done, "an event was not delivered: {errors}");
     }
     assert!(outcome.claimed < MAX_EVENTS, "events keep arriving");

@@ -121,19 +121,24 @@ impl Store {
         Ok(attempts.into_iter().filter_map(of_this_queue).collect())
     }
 
-    /// Returns the errors of some undelivered events.
+    /// Returns the errors of some undelivered events, and whether each is a dead letter's.
     #[cfg(feature = "testing")]
-    pub(crate) async fn last_errors(&self, of_subscriptions: bool) -> Result<Vec<String>, Error> {
+    pub(crate) async fn last_errors(
+        &self,
+        of_subscriptions: bool,
+    ) -> Result<Vec<(String, bool)>, Error> {
         let table = match of_subscriptions {
             true => table_sql!(&self.names, "{delivery_table}"),
             false => table_sql!(&self.names, "{outbox_table}"),
         };
         let query = statement!(
             &self.names,
-            "SELECT DISTINCT last_error FROM {queues} WHERE published_at IS NULL AND last_error IS NOT NULL LIMIT 10",
+            "SELECT DISTINCT last_error, dead_lettered_at IS NOT NULL AS is_dead FROM {queues}\
+             \nWHERE published_at IS NULL AND last_error IS NOT NULL ORDER BY is_dead LIMIT 10",
             queues = table
         );
-        let decode = |row: &QueryResult| row.try_get("", "last_error");
+        let decode =
+            |row: &QueryResult| Ok((row.try_get("", "last_error")?, row.try_get("", "is_dead")?));
         self.all("reading failed attempts", query, decode).await
     }
 }

@@ -158,7 +158,7 @@ impl<'a> Scan<'a> {
             let mut deleted_until = store.horizon_of_topics(&stored.topic_filter()).await?;
             // A deleted event makes another outdated only if the subscription has received it.
             if stored.missed_since.is_some() {
-                deleted_until = deleted_until.min(stored.recent.overtaken_until());
+                deleted_until = deleted_until.min(stored.recent.may_have_succeeded_until());
             }
             let plan = self.plan(page, deleted_until);
             if store
@@ -199,8 +199,10 @@ impl<'a> Scan<'a> {
                 }
                 let queued = Later::Queued(key.clone());
                 let later = plan.later.get(&current).or(self.later.get(&current));
+                let may_be_overtaken = self.stored.missed_since.is_none()
+                    || self.stored.recent.may_have_skipped(event.sequence);
                 is_outdated = later.is_some_and(|later| *later != queued)
-                    || Some(event.created_at) <= deleted_until;
+                    || may_be_overtaken && Some(event.created_at) <= deleted_until;
                 let follows = event.state == PastState::HoldsKey || is_wanted && !event.is_erased;
                 plan.later.insert(
                     current,

@@ -98,9 +98,9 @@ async fn write(
         return Ok(reason.map_or(Recorded::Enabled, |_| Recorded::Overdue));
     };
     let skipped = all(db, with_label(DURING, skipped_statement(&names)), |row| {
-        row.try_get("", "newest")
+        row.try_get("", "sequence")
     });
-    stored.recent.skipped_until = skipped.await?.pop().flatten();
+    stored.recent.skipped = skipped.await?;
     let expired = with_label(DURING, expired_statement(&names));
     let disabling = Some((reason, db.query_one_raw(expired).await?.is_some()));
     execute(update_statement(&names, id, &stored.recent, disabling)).await?;

@@ -14,11 +14,12 @@ use super::registry::{decode, select_statement};
 use super::retention::{is_scheduled, offered_at};
 use super::rows::{Candidate, candidate_columns};
 use crate::error::Error;
+use crate::event::disabling::MAX_SKIPPED;
 use crate::store::row_security::{Command, Table};
 use crate::store::run::Store;
 use crate::store::sql::conventions::expired;
 use crate::store::sql::table::TableNames;
-use crate::store::sql::{in_sequences, statement, table_sql};
+use crate::store::sql::{in_sequences, number, statement, table_sql};
 
 const DURING: &str = "recording the expiry of missed events";
 
@@ -97,13 +98,15 @@ pub(super) fn expired_statement(names: &TableNames) -> Statement {
     )
 }
 
-/// Builds the query for the creation of the subscription's newest dead letter that has released its
-/// key. No later event can have been overtaken.
+/// Builds the query for the subscription's newest dead letters that have released their keys. No
+/// other event can have been overtaken. The sum keeps the planner from walking the primary key.
 pub(super) fn skipped_statement(names: &TableNames) -> Statement {
     statement!(
         names,
-        "SELECT MAX(o.created_at) AS newest FROM {table} AS o{no_primary}\
-         \nWHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AND o.releases_key AND o.ordering_key IS NOT NULL"
+        "SELECT o.sequence FROM {table} AS o{no_primary}\
+         \nWHERE {o_scope}o.published_at IS NULL AND o.dead_lettered_at IS NOT NULL AND o.releases_key AND o.ordering_key IS NOT NULL\
+         \nORDER BY o.sequence + 0 DESC LIMIT {limit}",
+        limit = number(MAX_SKIPPED),
     )
 }
 

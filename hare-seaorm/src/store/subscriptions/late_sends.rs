@@ -11,7 +11,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{FromQueryResult, Statement};
 use uuid::Uuid;
@@ -34,7 +33,6 @@ const DURING: &str = "repeating the events after a late send";
 struct LateSend {
     sequence: i64,
     ordering_key: String,
-    topic: String,
     created_at: DateTimeUtc,
 }
 
@@ -43,6 +41,7 @@ struct Row {
     sequence: i64,
     id: Uuid,
     ordering_key: String,
+    topic: String,
 }
 
 impl Store {
@@ -53,8 +52,9 @@ impl Store {
         for chunk in sent.chunks(max_list_len(self.backend())) {
             let query = sent_statement(names, chunk);
             let sent = self.all(DURING, query, model::<LateSend>).await?;
-            let mut open = self.with_all_successors(&sent).await?;
-            let mut after = open.values().copied().min();
+            let mut after = sent.first().map(|send| send.sequence);
+            let first_sends = sent.iter().rev().map(|send| (&*send.ordering_key, send));
+            let mut open: HashMap<&str, &LateSend> = first_sends.collect();
             // The last query finds the events that were claimed before the others became pending.
             while let Some(sequence) = after.filter(|_| !open.is_empty()) {
                 let keys = Vec::from_iter(open.keys().map(|&key| key.to_owned()));
@@ -62,11 +62,15 @@ impl Store {
                 let mut rows = self.on_primary().all(DURING, query, model::<Row>).await?;
                 after = rows.last().map(|row| row.sequence);
                 rows.retain(|it| {
-                    (open.get(&*it.ordering_key)).is_some_and(|&own| own < it.sequence)
+                    (open.get(&*it.ordering_key)).is_some_and(|own| own.sequence < it.sequence)
                 });
                 let erased = self.erased_among(&rows).await?;
-                for row in rows.iter().filter(|row| erased.contains(&row.sequence)) {
-                    open.remove(&*row.ordering_key);
+                let horizons = self.sibling_horizons(&rows).await?;
+                for (row, horizon) in rows.iter().zip(horizons) {
+                    let own = open.get(&*row.ordering_key).map(|send| send.created_at);
+                    if erased.contains(&row.sequence) || horizon >= own {
+                        open.remove(&*row.ordering_key);
+                    }
                 }
                 let rows = rows
                     .iter()
@@ -84,26 +88,22 @@ impl Store {
         Ok(has_repeated)
     }
 
-    /// Returns the first sequence of each key in `sent` whose later events are all retained. The
-    /// topics of a key are taken to have the same first word, as an entity's and its children's do.
-    async fn with_all_successors<'a>(
-        &self,
-        sent: &'a [LateSend],
-    ) -> Result<HashMap<&'a str, i64>, Error> {
-        let mut retained = HashMap::new();
-        let first_word = |send: &&'a LateSend| send.topic.split('.').next().unwrap_or_default();
-        let first_sends = sent.iter().unique_by(|send| &send.ordering_key);
-        for (word, sends) in first_sends.into_group_map_by(first_word) {
-            let topics = TopicFilter::including(vec![TopicPattern::Prefix(word.to_owned())]);
+    /// Returns for each row the horizon of the topics that differ from its own only after the last
+    /// dot, as those of one entity do.
+    async fn sibling_horizons(&self, rows: &[Row]) -> Result<Vec<Option<DateTimeUtc>>, Error> {
+        let stem = |row: &Row| row.topic.trim_end_matches(|it| it != '.').to_owned();
+        let stems = Vec::from_iter(rows.iter().map(stem));
+        let mut horizons = HashMap::new();
+        for stem in HashSet::<&String>::from_iter(&stems) {
+            let topics = TopicFilter::including(vec![TopicPattern::Prefix(stem.clone())]);
             let horizon = match self.for_outbox().horizon_of_topics(&topics).await {
                 // Only a relay without retention can lack the privilege.
                 Err(Error::Database { source, .. }) if is_denied(&source) => None,
                 horizon => horizon?,
             };
-            let sends = sends.into_iter().filter(|it| horizon < Some(it.created_at));
-            retained.extend(sends.map(|send| (&*send.ordering_key, send.sequence)));
+            horizons.insert(stem, horizon);
         }
-        Ok(retained)
+        Ok(stems.iter().map(|stem| horizons[stem]).collect())
     }
 
     async fn erased_among(&self, rows: &[Row]) -> Result<HashSet<i64>, Error> {
@@ -121,7 +121,7 @@ impl Store {
 fn sent_statement(names: &TableNames, sequences: &[i64]) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.ordering_key, o.topic, o.created_at FROM {outbox_table} AS o{by_primary}\
+        "SELECT o.sequence, o.ordering_key, o.created_at FROM {outbox_table} AS o{by_primary}\
          \nWHERE {is_listed} AND {has_key} ORDER BY o.sequence",
         is_listed = in_sequences(names.backend, "o.sequence", sequences),
         has_key = unindexed(names.backend, &Fragment::text("o.ordering_key IS NOT NULL")),
@@ -133,7 +133,7 @@ fn sent_statement(names: &TableNames, sequences: &[i64]) -> Statement {
 fn later_statement(names: &TableNames, keys: &[String], after: i64) -> Statement {
     statement!(
         names,
-        "SELECT o.sequence, o.id, o.ordering_key FROM {table} AS o{by_primary}\
+        "SELECT o.sequence, o.id, o.ordering_key, o.topic FROM {table} AS o{by_primary}\
          \nWHERE {o_scope}o.sequence > {after} AND o.ordering_key IN ({keys})\
          \n  AND (o.lease_token IS NOT NULL OR o.published_at IS NOT NULL AND o.leased_by IS NULL)\
          \nORDER BY o.sequence LIMIT {limit}",
