@@ -64,7 +64,7 @@ async fn handle(event: Model, calls: watch::Sender<Calls>) -> std::io::Result<()
 }
 
 async fn enqueue(t: &TestDb, key: &str, number: u32) {
-    let message = OutboxMessage::new("shop.order", &number).unwrap();
+    let message = OutboxMessage::new("checkout.step", &number).unwrap();
     outbox::enqueue(&t.db, message.ordering_key(key))
         .await
         .unwrap();
@@ -87,7 +87,7 @@ async fn relay(
     let relay = match consumers {
         Consumers::Router => OutboxRelay::new(db, delivery),
         Consumers::Subscriptions => OutboxRelay::with_subscriptions(db)
-            .subscribe(Subscription::new("search", delivery).topics(["shop.order"])),
+            .subscribe(Subscription::new("search", delivery).topics(["checkout.step"])),
     };
     relay
         .lease(HOUR)

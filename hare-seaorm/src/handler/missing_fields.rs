@@ -78,8 +78,8 @@ impl Version {
         matches!(self.operation, Some(Operation::Insert | Operation::Delete))
     }
 
-    /// Returns true if the change may have set `column`. An upcast can convert an unknown field, and
-    /// one of the two rows then has the column.
+    /// Returns true if the change may have set `column`. An upcast can convert an unknown field,
+    /// and one of the two rows then has the column.
     fn sets(&self, entity: &AnyEntity, column: &Column, upcasts: &Upcasts) -> bool {
         let has_column = |row: &HashMap<&'static str, Value>| row.contains_key(column.name);
         let may_be_converted = !upcasts.functions.is_empty()
