@@ -1,6 +1,5 @@
-//! Context headers, such as the actor, tenant or trace, that are added to every event written
-//! inside [`with_context`], the [`Cause`] of the events that a handler writes, and the scope of
-//! [`without_capture`].
+//! The headers and the tenant of the events that are written inside [`with_context`], the [`Cause`]
+//! of the events that a handler writes, and the scope of [`without_capture`].
 //!
 //! All are stored in a task-local. A write on a pool runs in a spawned task, so it uses
 //! [`inherit_context`] to pass them on.
@@ -11,13 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use itertools::Itertools;
+use sea_orm::Value;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use crate::error::Error;
-use crate::event::Headers;
 use crate::event::cause::{self, CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER, is_cause_header};
+use crate::event::{Headers, tenant};
 use crate::json::JsonText;
 
 tokio::task_local! {
@@ -28,6 +29,8 @@ tokio::task_local! {
 struct Context {
     /// The merged headers of all enclosing `with_context` calls, and those that a handler inherits.
     headers: Headers,
+    /// The tenant of custom events.
+    tenant: Option<String>,
     /// The event whose handler is running.
     cause: Option<Arc<Cause>>,
     /// Whether the code runs inside [`without_capture`].
@@ -53,6 +56,7 @@ pub(crate) struct Cause {
     /// The `Store` from which a relay has read the event.
     pub(crate) store: Arc<dyn Any + Send + Sync>,
     inherited: Headers,
+    tenant: Option<String>,
     has_effects: AtomicBool,
     /// The events of a batch handler's call, if it has several. `id` and `depth` are then those of
     /// the deepest.
@@ -65,6 +69,7 @@ impl Cause {
         id: Uuid,
         headers: &JsonText,
         names: &[String],
+        tenant: Option<String>,
         clock_offset: Duration,
         store: Arc<dyn Any + Send + Sync>,
     ) -> Self {
@@ -73,25 +78,29 @@ impl Cause {
             depth: cause::depth(headers),
             clock_offset,
             store,
-            inherited: ContextHeaders::inherited(headers, names).0,
+            inherited: ContextHeaders::inherited(headers, names).headers,
+            tenant,
             has_effects: AtomicBool::new(false),
             batch: Vec::new(),
         }
     }
 
     /// Combines the events of one call of a batch handler. If there are several, it is unknown
-    /// which of them leads to an effect. The effect then gets a depth, but no cause id.
+    /// which of them leads to an effect. The effect then gets a depth, but no cause id. It gets a
+    /// tenant only if they all have the same.
     pub(crate) fn of_call(mut batch: Vec<Arc<Self>>) -> Option<Arc<Self>> {
         if batch.len() == 1 {
             return batch.pop();
         }
         let deepest = batch.iter().max_by_key(|cause| cause.depth)?;
+        let tenant = batch.iter().map(|cause| &cause.tenant).all_equal_value();
         Some(Arc::new(Self {
             id: deepest.id,
             depth: deepest.depth,
             clock_offset: deepest.clock_offset,
             store: Arc::clone(&deepest.store),
             inherited: Headers::default(),
+            tenant: tenant.ok().cloned().flatten(),
             has_effects: AtomicBool::new(false),
             batch,
         }))
@@ -131,10 +140,14 @@ impl Cause {
     }
 }
 
-/// A set of event headers for [`with_context`].
+/// The event headers and the tenant for [`with_context`].
 #[derive(Debug, Clone, Default)]
 #[must_use = "the headers have no effect unless you pass them to `with_context`"]
-pub struct ContextHeaders(Headers);
+pub struct ContextHeaders {
+    headers: Headers,
+    /// `None` keeps the tenant of the enclosing context.
+    pub(crate) tenant: Option<Option<String>>,
+}
 
 impl ContextHeaders {
     /// Creates an empty set of headers.
@@ -155,7 +168,10 @@ impl ContextHeaders {
                 }
             }
         }
-        Self(inherited)
+        Self {
+            headers: inherited,
+            tenant: None,
+        }
     }
 
     /// Adds a header with any JSON value.
@@ -171,7 +187,20 @@ impl ContextHeaders {
         name: impl Into<String>,
         value: &T,
     ) -> Result<Self, Error> {
-        self.0.set(name, value)?;
+        self.headers.set(name, value)?;
+        Ok(self)
+    }
+
+    /// Sets the [tenant](crate::OutboxMessage::tenant) of custom events. NULL removes that of an
+    /// outer context or a handler.
+    ///
+    /// It does not apply to captured changes, whose tenant is that of their row.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Validation`] if `tenant` ends with a space.
+    pub fn tenant(mut self, tenant: impl Into<Value>) -> Result<Self, Error> {
+        self.tenant = Some(tenant::of_argument(&tenant.into())?);
         Ok(self)
     }
 }
@@ -232,7 +261,11 @@ impl ContextHeaders {
 #[doc(alias = "actor", alias = "tenant", alias = "traceparent")]
 pub async fn with_context<F: Future>(headers: ContextHeaders, work: F) -> F::Output {
     let mut context = Context::current();
-    Arc::make_mut(&mut context).headers.extend(&headers.0);
+    let inner = Arc::make_mut(&mut context);
+    inner.headers.extend(&headers.headers);
+    if let Some(tenant) = headers.tenant {
+        inner.tenant = tenant;
+    }
     CONTEXT.scope(context, work).await
 }
 
@@ -354,6 +387,7 @@ fn context_with(cause: Option<Arc<Cause>>) -> Arc<Context> {
     if let Some(cause) = cause.filter(is_new) {
         let context = Arc::make_mut(&mut context);
         context.headers.extend(&cause.inherited);
+        context.tenant.clone_from(&cause.tenant);
         context.cause = Some(cause);
     }
     context
@@ -411,6 +445,11 @@ pub(crate) fn add_cause(headers: &mut Headers) {
     if let Some(cause) = current_cause() {
         cause.stamp(headers, cause.next_depth());
     }
+}
+
+/// Returns the tenant of the custom events that the current task writes.
+pub(crate) fn current_tenant() -> Option<String> {
+    CONTEXT.try_with(|context| context.tenant.clone()).ok()?
 }
 
 /// Returns the event that the current task handles, if there is one.

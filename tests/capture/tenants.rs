@@ -177,13 +177,16 @@ struct Saas;
 impl Saas {
     async fn make(backend: Backend) -> TestDb {
         let t = TestDb::new(backend).await;
-        t.execute("CREATE TABLE saas_account (name varchar(20) PRIMARY KEY)")
-            .await;
-        t.execute(
-            "CREATE TABLE saas_bill (id integer PRIMARY KEY, tenant varchar(20), \
+        let text = format!("varchar(20) {}", backend.case_sensitive());
+        t.execute(&format!(
+            "CREATE TABLE saas_account (name {text} PRIMARY KEY)"
+        ))
+        .await;
+        t.execute(&format!(
+            "CREATE TABLE saas_bill (id integer PRIMARY KEY, tenant {text}, \
              total integer NOT NULL, FOREIGN KEY (tenant) REFERENCES saas_account (name) \
              ON DELETE CASCADE ON UPDATE CASCADE)",
-        )
+        ))
         .await;
         let names = TENANTS.join("'), ('");
         t.execute(&format!("INSERT INTO saas_account VALUES ('{names}')"))
@@ -371,7 +374,7 @@ macro_rules! check_without_old_rows {
         };
         let tenants = TENANTS
             .into_iter()
-            .chain(["", "a\\'\"%/ ", "/09:@AOPZ[_`aopz{-,<"])
+            .chain(["", "a\\'\"% /", "/09:@AOPZ[_`aopz{-,<"])
             .map(Some);
         for (id, tenant) in (0..).zip(tenants.chain([None])) {
             let with_total = |total| $module::ActiveModel {
@@ -426,6 +429,14 @@ macro_rules! check_without_old_rows {
             for event in events {
                 let payload: serde_json::Value = event.payload.parse().unwrap();
                 assert!(payload.get("type").is_none_or(|it| *it == event.topic));
+                let mut headers = json!({});
+                if let Some(tenant) = tenant {
+                    headers["hare-outbox-tenant"] = tenant.into();
+                }
+                if event.topic.starts_with("saas/t-") {
+                    headers["hare-outbox-tenant-at"] = "7".into();
+                }
+                assert_eq!(event.headers.as_str(), headers.to_string());
             }
         }
     }};
@@ -497,21 +508,6 @@ async fn a_table_trigger_cannot_move_a_row_even_if_the_collation_ignores_case(t:
 }
 
 #[on_every_backend]
-async fn a_tenant_that_is_too_long_for_a_topic_fails_the_write(t: TestDb) {
-    t.create_table(note::Entity).await;
-    let row = note::ActiveModel {
-        id: Set(1),
-        tenant: Set(Some("é".repeat(50))),
-        total: Set(0),
-    };
-    row.insert(&t.db).await.unwrap_err();
-    assert_eq!(
-        (t.count("saas_note").await, t.count("hare_outbox").await),
-        (0, 0)
-    );
-}
-
-#[on_every_backend]
 async fn an_undo_has_the_topics_of_the_tenants_whose_rows_it_restores(t: Saas) {
     let db = Connection::new(t.db.clone());
     new_bill(1, "1").insert(&db).await.unwrap();
@@ -564,8 +560,8 @@ async fn a_profile_names_the_tenant_once_for_the_entities_that_have_it(t: TestDb
     assert_eq!(
         Vec::from_iter(t.outbox().await.iter().map(describe)),
         [
-            r#"saas.seat.-7.inserted {"tenant":-7}"#,
-            r#"saas.seat.-7.deleted {"tenant":-7}"#,
+            r#"saas.seat.-7.inserted {"hare-outbox-tenant":"-7","tenant":-7}"#,
+            r#"saas.seat.-7.deleted {"hare-outbox-tenant":"-7","tenant":-7}"#,
             r#"saas.plan.inserted {"tenant":null}"#,
         ]
     );
@@ -741,7 +737,9 @@ fn the_contract_has_the_tenant_as_a_parameter() {
         .async_api();
     let mut channels = document["channels"].as_object().unwrap().values();
     let updated = channels.find(|it| it["address"] == "saas.note.{tenant}.updated");
-    assert!(updated.unwrap()["parameters"]["tenant"].is_object());
+    let updated = updated.unwrap();
+    assert!(updated["parameters"]["tenant"].is_object());
+    assert_eq!(updated["bindings"]["kafka"]["topic"], "saas.note");
 }
 
 #[on_backends(sqlite)]

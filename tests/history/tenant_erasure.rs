@@ -83,6 +83,12 @@ impl Crm {
         t.create_table(firm::Entity).await;
         t.create_table(deal::Entity).await;
         t.create_table(call::Entity).await;
+        if backend.is_mysql_family() {
+            for table in ["crm_firm", "crm_deal", "crm_call"] {
+                let binary = "CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin";
+                t.execute(&format!("ALTER TABLE {table} {binary}")).await;
+            }
+        }
         t
     }
 }
@@ -187,12 +193,8 @@ async fn it_erases_all_events_of_one_tenant_and_no_others(t: Crm) {
             (8, 5),
             "{tenant}"
         );
-        assert!(report.is_complete() && report.topics.contains("reindex"));
-        let skipped = Vec::from_iter(&report.skipped_topics);
-        assert_eq!(
-            skipped,
-            ["order.1.paid"][..usize::from(tenant == "1")].to_vec()
-        );
+        assert!(report.undelivered_topics.is_empty() && report.topics.contains("reindex"));
+        assert_eq!(Vec::from_iter(&report.skipped_topics), ["order.1.paid"]);
         for ((owner, old), (_, new)) in before.iter().zip(stored(&t).await) {
             assert!(
                 if *owner == Some(id) {
@@ -411,7 +413,11 @@ async fn a_custom_outbox_is_searched_by_its_tenants_column(t: Crm) {
 
     let report = erase().await;
     assert_eq!(report.outbox_events, 3);
-    assert_eq!(Vec::from_iter(report.remaining_columns), ["address"]);
+    assert_eq!(Vec::from_iter(&report.remaining_columns), ["address"]);
+    let erasure = || history::erase_tenant(own, &[], &t.db).shared_topics(["crm.letter.*"]);
+    assert!(!erasure().await.unwrap().is_complete());
+    let report = erasure().keep_columns(["address"]).await.unwrap();
+    assert!(report.is_complete(), "{report:?}");
     for event in mail_outbox::Entity::find().all(&t.db).await.unwrap() {
         assert_eq!(
             event.payload.as_str().contains("hare.Erased"),
@@ -477,7 +483,7 @@ async fn the_command_asks_first_and_reports_what_remains(t: Crm) {
     let counted = &objects(&t.url, &with("--dry-run")).await[0];
     assert_eq!(
         [&counted["outbox_events"], &counted["history_events"]],
-        [6, 4]
+        [8, 5]
     );
     let (code, _, errors) = run(&t.url, &COMMAND).await;
     assert!(code == 2 && errors.contains("add --yes"), "{errors}");
@@ -487,14 +493,14 @@ async fn the_command_asks_first_and_reports_what_remains(t: Crm) {
         "{screen}"
     );
     assert!(
-        screen.contains("6 events in the outbox and 4 in the history? [y/N]"),
+        screen.contains("8 events in the outbox and 5 in the history? [y/N]"),
         "{screen}"
     );
     assert_eq!(stored(&t).await, before);
 
     outbox::enqueue(&t.db, public("1", "late")).await.unwrap();
     let (code, screen) = run_at_a_terminal(&t.url, &COMMAND, "y\n").await;
-    assert!(code == 1 && screen.contains("Erased 6 events"), "{screen}");
+    assert!(code == 1 && screen.contains("Erased 8 events"), "{screen}");
     assert!(
         screen.contains("1 undelivered event and 0 dead letters"),
         "{screen}"
@@ -576,10 +582,7 @@ async fn the_row_decides_over_a_topic_and_undeclared_entities_are_reported(t: Cr
     publish_all(&t).await;
     let report = erase(&t, "1").await;
     assert_eq!(report.outbox_events, 0);
-    assert_eq!(
-        Vec::from_iter(report.skipped_topics),
-        ["crm.deal.1.inserted", "crm.gone.inserted"]
-    );
+    assert_eq!(Vec::from_iter(report.skipped_topics), ["crm.gone.inserted"]);
     assert!(report.skipped_tables.contains("crm_mail"));
 }
 

@@ -24,7 +24,7 @@ impl Firm {
         let t = TestDb::new(backend).await;
         create_tables(&t).await;
         let rows = "INSERT INTO account VALUES (1, 'open', NULL); \
-                    INSERT INTO invoice VALUES (1, 'open', 7), (2, 'open', 8)";
+                    INSERT INTO invoice VALUES (1, 'open', '7'), (2, 'open', '8')";
         t.execute(rows).await;
         let copy = MemoryDelivery::new();
         Self { t, copy }

@@ -48,7 +48,7 @@ pub mod invoice {
         #[sea_orm(primary_key, auto_increment = false)]
         pub id: i32,
         #[hare(tenant)]
-        pub tenant_id: i32,
+        pub tenant_id: String,
         pub status: String,
     }
 }
@@ -71,9 +71,10 @@ pub mod invoice_line {
 /// Creates the tables, and returns a capturing connection.
 pub async fn create_tables(t: &TestDb) -> Connection {
     let columns = "id integer PRIMARY KEY, status text NOT NULL";
+    let exact = t.backend.case_sensitive();
     t.execute(&format!(
         "CREATE TABLE account ({columns}, branch text); \
-         CREATE TABLE invoice ({columns}, tenant_id integer NOT NULL); \
+         CREATE TABLE invoice ({columns}, tenant_id char(20) {exact} NOT NULL); \
          CREATE TABLE invoice_line ({columns}, invoice_id integer NOT NULL, \
            FOREIGN KEY (invoice_id) REFERENCES invoice (id) ON DELETE CASCADE)"
     ))

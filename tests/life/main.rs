@@ -13,4 +13,5 @@ mod late_sends;
 mod new_fields;
 mod pulls;
 mod simulation;
+mod tenants;
 mod topics;

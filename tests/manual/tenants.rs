@@ -19,10 +19,11 @@ use std::sync::{Arc, Mutex};
 
 use axum::extract::{Path, State};
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::capture::all_tenant_topics;
+use hare_seaorm::capture::{ContextHeaders, all_tenant_topics, with_context};
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::{
-    Connection, EntityChange, OutboxRelay, Subscription, Transaction, WebhookDelivery, outbox,
+    Connection, CustomEvent, EntityChange, OutboxRelay, Subscription, Transaction, WebhookDelivery,
+    outbox,
 };
 use hare_seaorm::{history, testing};
 use sea_orm::{
@@ -69,11 +70,31 @@ fn webhook(db: &DatabaseConnection, name: &str, policy: PublicUrlPolicy) -> Subs
     Subscription::new(name, webhook.forward_headers(["traceparent"]))
 }
 
+#[derive(serde::Serialize)]
+struct Paid {
+    cents: i64,
+}
+
+impl CustomEvent for Paid {
+    const TOPIC: &'static str = "public.{tenant}.invoice.paid";
+}
+
+async fn pay(db: &Connection, tenant_id: i32) -> Result<(), BoxError> {
+    let paid = Paid { cents: 995 };
+    outbox::enqueue(db, paid.to_message()?.tenant(tenant_id)).await?;
+
+    let request = ContextHeaders::new().tenant(tenant_id)?;
+    with_context(request, outbox::enqueue(db, paid.to_message()?)).await?;
+    Ok(())
+}
+
 async fn subscribe(admin: &OutboxAdmin, txn: &Transaction, tenant_id: i32) -> Result<(), BoxError> {
+    let mut topics = all_tenant_topics(tenant_id)?;
+    topics.push(Paid::tenant_topic(tenant_id)?);
     admin
         .in_transaction(txn)
         .create_subscription(format!("tenant-{tenant_id}"))
-        .topics(all_tenant_topics(tenant_id)?)
+        .topics(topics)
         .await?;
     Ok(())
 }
@@ -125,7 +146,7 @@ async fn a_customers_webhook_gets_only_its_own_rows() -> Result<(), BoxError> {
     let error = update.update(&db).await.unwrap_err().to_string();
     assert!(error.contains("delete it and insert it again"), "{error}");
     move_to(&db, invoice, 1).await?;
-    outbox::enqueue(&db, hare_seaorm::OutboxMessage::new("other", &1)?).await?;
+    outbox::enqueue(&db, hare_seaorm::OutboxMessage::new("report.nightly", &1)?).await?;
     relay.flush(100).await?;
 
     let search = testing::subscription(db.plain(), "search").await;
@@ -148,10 +169,16 @@ async fn a_customers_webhook_gets_only_its_own_rows() -> Result<(), BoxError> {
     assert_eq!(received, expected);
 
     let tenant_id = 10;
-    let report = history::erase_tenant(tenant_id, &["public"], &db).await?;
-    if !report.is_complete() {
-        println!("still undelivered: {:?}", report.undelivered_topics);
-    }
-    assert_eq!((report.outbox_events, report.is_complete()), (2, true));
+    pay(&db, tenant_id).await?;
+    relay.flush(100).await?;
+    let paid = ("tenant-10".to_owned(), serde_json::json!({"cents": 995}));
+    assert_eq!(requests.lock().unwrap()[3..], [paid.clone(), paid]);
+
+    let report = history::erase_tenant(tenant_id, &["public"], &db)
+        .shared_topics(["shop.plan.*", "report.nightly"])
+        .cancel_scheduled()
+        .delete_dead_letters()
+        .await?;
+    assert_eq!((report.outbox_events, report.is_complete()), (4, true));
     Ok(())
 }

@@ -59,7 +59,9 @@ async fn a_request_restarts_a_running_backfill(t: Notebook) {
     let running = relay.start().await.unwrap();
     until_someone_waits_for_a_lock(&t).await;
     let admin = admin(&t);
-    within(admin.backfill_subscription("search")).await.unwrap();
+    within(admin.backfill_subscription("search").into_future())
+        .await
+        .unwrap();
     writer.commit().await.unwrap();
 
     eventually(async || status_of(&t, "search").await.is_started).await;

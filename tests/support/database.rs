@@ -43,6 +43,14 @@ impl Backend {
         }
     }
 
+    /// Returns the clause that makes a text column case-sensitive, as that of a tenant must be.
+    pub fn case_sensitive(self) -> &'static str {
+        match self.is_mysql_family() {
+            true => "COLLATE utf8mb4_bin",
+            false => "",
+        }
+    }
+
     /// Returns the `CREATE DATABASE` options for full Unicode, whatever the server's default is.
     pub(crate) fn unicode(self) -> &'static str {
         match self {

@@ -1,5 +1,6 @@
 //! The default destination of a captured change, on a broker where it decides the order.
 
+use hare_seaorm::json::JsonText;
 use hare_seaorm::testing::event;
 use hare_seaorm::{OutboxDelivery, OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox};
 use hare_seaorm_tests::{Backend, TestDb, within};
@@ -38,6 +39,118 @@ mod order_line {
     }
 }
 
+macro_rules! entity {
+    ($module:ident, $table:literal, [$($capture:tt)*], $(#[$mark:meta])? $field:ident: $type:ty) => {
+        mod $module {
+            use sea_orm::entity::prelude::*;
+
+            #[derive(Clone, Debug, PartialEq, Eq, DeriveEntityModel, hare_seaorm::ChangeCapture)]
+            #[sea_orm(table_name = $table)]
+            #[hare(capture(app = "mall", $($capture)*))]
+            pub struct Model {
+                #[sea_orm(primary_key)]
+                pub id: i32,
+                $(#[$mark])?
+                pub $field: $type,
+            }
+
+            #[derive(Copy, Clone, Debug, EnumIter, DeriveRelation)]
+            pub enum Relation {}
+        }
+    };
+}
+
+entity!(bill, "mall_bill", [], #[hare(tenant)] shop: Option<String>);
+entity!(part, "mall_part", [ordering_key = "mall.Bill:{bill_id}"], bill_id: i32);
+entity!(page, "mall_page", [topic = "{tenant}.{model}.{operation}"], #[hare(tenant)] shop: Option<String>);
+
+/// Writes a bill, a page and three custom events of `tenant`. Returns them with a part's insert.
+async fn events_of(tenant: Option<&str>) -> Vec<outbox::Model> {
+    let t = TestDb::new(Backend::Sqlite).await;
+    t.create_table(bill::Entity).await;
+    t.create_table(part::Entity).await;
+    t.create_table(page::Entity).await;
+    let (id, shop) = (|| Set(1), || Set(tenant.map(str::to_owned)));
+    bill::ActiveModel {
+        id: id(),
+        shop: shop(),
+    }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    part::ActiveModel {
+        id: id(),
+        bill_id: id(),
+    }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    page::ActiveModel {
+        id: id(),
+        shop: shop(),
+    }
+    .insert(&t.db)
+    .await
+    .unwrap();
+    for topic in ["mall.bill.paid", "public.{tenant}.paid", "mail.sent"] {
+        let message = OutboxMessage::new(topic, &1).unwrap().tenant(tenant);
+        let message = message.ordering_key("mall.Bill:1");
+        outbox::enqueue(&t.db, message).await.unwrap();
+    }
+    t.outbox().await
+}
+
+/// Delivers `event` to an empty server, and returns the name of its stream.
+async fn stream_of(server: &RedisServer, to: &dyn OutboxDelivery, event: &outbox::Model) -> String {
+    let () = server.query("FLUSHALL").await;
+    within(to.deliver(event)).await.unwrap();
+    let mut names: Vec<String> = server.query("KEYS *").await;
+    names.remove(0)
+}
+
+#[tokio::test]
+async fn a_destination_has_a_tenant_only_on_request() {
+    let server = RedisServer::start(&[]).await;
+    let by_default = RedisStreamsDelivery::new(server.url());
+    let per_tenant = RedisStreamsDelivery::new(server.url()).destination_per_tenant();
+    let shared = "mall.bill mall.bill page mall.bill public.paid mail.sent";
+    let own = "mall.bill.T mall.bill T.page mall.bill.T public.T.paid mail.sent";
+    for (tenant, expected) in [
+        (Some("7"), own.replace('T', "7")),
+        (Some("page"), own.replace('T', "page")),
+        (Some("shop.example"), own.replace('T', "shop.2Eexample")),
+        (None, shared.to_owned()),
+    ] {
+        let events = events_of(tenant).await;
+        for (delivery, expected) in [(&by_default, shared), (&per_tenant, &expected)] {
+            let mut streams = Vec::new();
+            for event in &events {
+                streams.push(stream_of(&server, delivery, event).await);
+            }
+            assert_eq!(streams.join(" "), expected);
+        }
+        // A change of 0.2.0 has no header.
+        let mut old = events[0].clone();
+        old.headers = event("any", &1).headers;
+        assert_eq!(stream_of(&server, &by_default, &old).await, "mall.bill");
+    }
+
+    // A topic from `TenantTopics` stays, even if the event has inherited its tenant.
+    let mut sent = events_of(Some("7")).await.remove(5);
+    sent.topic = "public.7.paid".to_owned();
+    assert_eq!(stream_of(&server, &by_default, &sent).await, sent.topic);
+    let long = json!({"hare-outbox-tenant": "é".repeat(50)}).to_string();
+    (sent.topic, sent.headers) = (
+        "mall.bill.paid".to_owned(),
+        JsonText::from_text(long).unwrap(),
+    );
+    let stream = stream_of(&server, &per_tenant, &sent).await;
+    assert!(
+        stream.starts_with("mall.bill.x.") && stream.len() == 76,
+        "{stream}"
+    );
+}
+
 /// Returns the topics of the events in a stream.
 async fn topics(server: &RedisServer, stream: &str) -> Vec<String> {
     let reply: StreamRangeReply = server.query(&format!("XRANGE {stream} - +")).await;
@@ -49,7 +162,7 @@ async fn topics(server: &RedisServer, stream: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn an_order_and_its_lines_share_a_stream_and_a_custom_event_has_its_own() {
+async fn an_order_and_its_lines_share_a_stream_and_another_custom_event_has_its_own() {
     let t = TestDb::new(Backend::Sqlite).await;
     t.create_table(order::Entity).await;
     t.create_table(order_line::Entity).await;

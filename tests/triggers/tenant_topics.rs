@@ -1,6 +1,7 @@
 //! Triggers put a row's tenant into its topics as the library does, and refuse to change it.
 
 use hare_seaorm::capture::tenant_topics;
+use hare_seaorm::outbox::OutboxEvent;
 use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::ConnectionTrait;
 
@@ -49,6 +50,9 @@ async fn raw_sql_has_the_topics_of_its_tenant_and_cannot_change_it(t: TestDb) {
                 .into(),
         };
         let events = take(&t).await;
+        for event in &events {
+            assert_eq!(event.tenant::<String>().unwrap().as_deref(), tenant);
+        }
         assert_eq!(
             Vec::from_iter(events.iter().map(|it| (&it.topic, is_from_trigger(it)))),
             [

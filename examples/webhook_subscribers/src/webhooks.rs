@@ -19,9 +19,9 @@ pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 async fn publish(txn: &Transaction, change: EntityChange<invoice::Entity>) -> Result<(), BoxError> {
     let invoice = change.try_row()?;
     let event_type = format!("invoice.{}", invoice.status);
-    let topic = TenantTopics::new("public", invoice.customer_id)?.topic(&event_type)?;
+    let topic = format!("public.{{tenant}}.{event_type}");
     let body = json!({"type": event_type, "data": {"id": invoice.id, "cents": invoice.cents}});
-    let message = OutboxMessage::new(topic, &body)?;
+    let message = OutboxMessage::new(topic, &body)?.tenant(invoice.customer_id);
     outbox::enqueue(txn, message.ordering_key(format!("invoice:{}", invoice.id))).await?;
     Ok(())
 }

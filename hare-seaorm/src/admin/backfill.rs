@@ -3,9 +3,51 @@
 //! Invariant: every row is read after the last request, because a request resets the position and
 //! revokes the lease in one statement. Tested in `tests/subscriptions/backfill_again.rs`.
 
+use futures_util::future::BoxFuture;
+use sea_orm::Value;
+
 use super::OutboxAdmin;
 use crate::error::Error;
+use crate::event::tenant;
+use crate::event::topics::quote;
 use crate::store::subscriptions::in_transaction::Change;
+
+/// The builder of [`OutboxAdmin::backfill_subscription`]. The request is made when you await it.
+#[derive(Debug)]
+#[must_use = "no backfill is requested unless you `.await` it"]
+pub struct BackfillSubscription<'a> {
+    admin: &'a OutboxAdmin,
+    name: String,
+    tenant: Option<Value>,
+}
+
+impl BackfillSubscription<'_> {
+    /// Restricts the backfill to the rows of one tenant. It leaves out entities without a tenant.
+    ///
+    /// If an earlier backfill is unfinished or cancelled, the new one also covers its tenants.
+    pub fn tenant(mut self, tenant: impl Into<Value>) -> Self {
+        self.tenant = Some(tenant.into());
+        self
+    }
+}
+
+impl<'a> IntoFuture for BackfillSubscription<'a> {
+    type Output = Result<(), Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let tenant = self.tenant.as_ref().map(tenant::required).transpose()?;
+            let scope =
+                (tenant.as_ref()).map_or_default(|it| format!(" for the tenant {}", quote(it)));
+            let (admin, name) = (self.admin, self.name);
+            let description = format!("Requested a backfill of the subscription {name}{scope}");
+            let change = Change::Backfill(name.clone(), tenant);
+            admin.change_start(&name, change, description).await?;
+            Ok(())
+        })
+    }
+}
 
 impl OutboxAdmin {
     /// Requests a snapshot of each existing row for one subscription, as [`Start::Backfill`] does
@@ -45,15 +87,18 @@ impl OutboxAdmin {
     /// # Errors
     /// Returns [`Error::Config`] if the subscription does not exist, is disabled or is still
     /// getting its retained or missed events, and during a [switch back](Self::switch_back).
-    /// Returns [`Error::Database`] or [`Error::Retryable`] if a statement fails.
+    /// Returns [`Error::Validation`] for a tenant that is NULL or ends with a space, and
+    /// [`Error::Database`] or [`Error::Retryable`] if a statement fails.
     ///
     /// # Cancel safety
     /// If cancelled, the backfill may be requested without an audit log entry.
     #[doc(alias = "rebuild", alias = "resync", alias = "reindex")]
-    pub async fn backfill_subscription(&self, name: &str) -> Result<(), Error> {
-        let description = format!("Requested a backfill of the subscription {name}");
-        let change = Change::Backfill(name.to_owned());
-        self.change_start(name, change, description).await.map(drop)
+    pub fn backfill_subscription(&self, name: &str) -> BackfillSubscription<'_> {
+        BackfillSubscription {
+            admin: self,
+            name: name.to_owned(),
+            tenant: None,
+        }
     }
 
     /// Ends the unfinished backfill of a subscription. Returns `false` if it has none.

@@ -112,6 +112,7 @@ pub use crate::outbox::listed::ListedEvent;
 pub use crate::store::queue::attempts::FailedAttempt;
 pub use crate::store::subscriptions::{CaughtUp, Resend};
 pub use audit_log::AuditLogStatus;
+pub use backfill::BackfillSubscription;
 pub use catch_up::CatchUp;
 pub use cleanup::Cleanup;
 pub use dead_letters::DeadLetters;

@@ -6,7 +6,7 @@ use super::OutboxAdmin;
 use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::topics::quote;
-use crate::history::{self, TenantErasure, TenantErasureReport, TenantSelector};
+use crate::history::{self, EraseTenant, TenantErasureReport};
 use crate::store::catalog::table_exists;
 use crate::store::operate::operations::Action;
 use crate::store::sql::table::{TableNames, table_ref};
@@ -14,6 +14,7 @@ use crate::store::verify::Needs;
 
 /// Like [`history::erase_tenant`], for the outbox of `admin` and for
 /// `hare_history`. `fields` are the names of the tenant in rows and in a custom outbox.
+/// `configure` sets the further options.
 ///
 /// Without `progress`, it only counts the events. `progress` has the number of events to record in
 /// the audit log, and a function that gets the number of erased ones.
@@ -24,7 +25,8 @@ pub async fn erase_tenant(
     admin: &OutboxAdmin,
     tenant: &str,
     namespaces: &[&str],
-    fields: &[&str],
+    fields: &[String],
+    configure: impl for<'a> FnOnce(EraseTenant<'a>) -> EraseTenant<'a>,
     progress: Option<(usize, &(dyn Fn(usize) + Sync))>,
 ) -> Result<TenantErasureReport, Error> {
     admin.require_table().await?;
@@ -43,12 +45,10 @@ pub async fn erase_tenant(
             ));
         }
     }
-    let erasure = TenantErasure {
-        selector: TenantSelector::of_fields(tenant, namespaces, fields)?,
-        outboxes: BTreeMap::from([(admin.table.clone(), fields.to_vec())]),
-        is_dry_run: progress.is_none(),
-        on_progress: progress.map_or(&|_| (), |(_, function)| function),
-    };
+    let mut erasure = configure(history::erase_tenant(tenant, namespaces, &admin.db));
+    erasure.outboxes = BTreeMap::from([(admin.table.clone(), fields.to_vec())]);
+    erasure.fields = Some(fields.to_vec());
+    erasure.on_progress = progress.map(|(_, function)| function);
     // The record comes first, because an interrupted erasure keeps its batches.
     if let Some((events, _)) = progress {
         let description = format!("Started to erase the tenant {}", quote(tenant));
@@ -57,5 +57,5 @@ pub async fn erase_tenant(
             .record_operation(Action::Delete, description, events as u64)
             .await?;
     }
-    erasure.run(conn).await
+    erasure.await
 }

@@ -18,11 +18,11 @@ use crate::capture::declaration::tenant::without_tenant;
 use crate::capture::event::routing::{
     OPERATION_TEXTS, ROW_KEY, piece_text, tenant_in, topic_patterns, topics_for_label,
 };
-use crate::capture::event::tenant::NO_TENANT;
 use crate::capture::schema::registry;
 use crate::error::Error;
 use crate::event::former_keys::FormerKeys;
 use crate::event::subscription::{StoredSubscription, about_subscription};
+use crate::event::tenant::NO_TENANT;
 use crate::event::topics::spelling::KnownTopics;
 use crate::event::topics::{TopicPattern, quote, quote_list};
 use crate::logs::Chain;
@@ -88,6 +88,19 @@ impl Writers {
         })
     }
 
+    /// Returns a message if one of `patterns` has a tenant with padding, as topics of 0.2.0 do.
+    fn padded_tenant(&self, patterns: &[TopicPattern]) -> Option<String> {
+        let mut topics = patterns.iter().map(ToString::to_string);
+        let padded = topics.find(|topic| {
+            let mut tenants = self.0.iter().filter_map(|entity| tenant_in(entity, topic));
+            topic.contains("%20") && tenants.any(|it| it.ends_with("%20"))
+        })?;
+        let padded = quote(&padded);
+        Some(format!(
+            "new changes lack the padding in {padded}; use the topics of the trimmed tenant"
+        ))
+    }
+
     /// Returns each former label whose undelivered events have other ordering keys than new events.
     /// It runs no query unless a rename has changed the keys.
     async fn pending_renames(&self, survey: Survey<'_>) -> Result<Vec<Rename>, Error> {
@@ -135,6 +148,7 @@ impl Writers {
         let mut mistakes = known.misspellings(&stored.topics);
         mistakes.extend(self.missing_tenant(&stored.topics));
         mistakes.extend(self.former_topics(&stored.topics));
+        mistakes.extend(self.padded_tenant(&stored.topics));
         mistakes
             .iter()
             .map(|mistake| with_catch_up(stored, mistake))

@@ -72,6 +72,9 @@ pub enum Finding {
     /// A subscription of the relay has the topics of an entity under another `app`, and the entity
     /// takes its `app` from its Cargo package. It has probably moved to another package.
     ChangedApp,
+    /// The column of an entity's tenant ignores case or accents. A row of `Acme` then belongs to
+    /// `acme` in your queries, but not in that tenant's topics or erasure.
+    LooseTenant,
 }
 
 impl Finding {

@@ -301,6 +301,7 @@ async fn check_entities(
     for entity in entities {
         checker.check_key_spelling(entity);
         checker.check_tenant_spelling(entity);
+        checker.check_tenant_column(entity, &keys).await?;
         checker.check_key_is_stable(entity, &definitions).await?;
         checker.check_view(entity, &keys).await?;
         checker.note_row_security(entity, &keys).await?;

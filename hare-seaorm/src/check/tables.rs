@@ -22,6 +22,8 @@ pub(super) struct Table {
     /// The name and type of each MariaDB or MySQL column whose collation is `NO PAD`.
     pub(super) no_pad_types: Vec<(String, String)>,
     pub(super) generated: Vec<String>,
+    /// The text columns in which different characters can be equal. SQLite does not list them.
+    pub(super) loose: Vec<String>,
     /// Includes the primary key if the database lists it as an index. A view has none.
     pub(super) indexes: Vec<Index>,
     /// Whether the role may insert rows.
@@ -138,6 +140,9 @@ async fn read_schema(
             if read_bool(&row, 8)? {
                 table.generated.push(name.clone());
             }
+            if read_bool(&row, 9)? {
+                table.loose.push(name.clone());
+            }
             table.columns.push(name);
             table.is_writable |= read_bool(&row, 4)?;
             table.has_row_security = read_bool(&row, 5)?;
@@ -211,7 +216,11 @@ const POSTGRES_TABLES: &str = "WITH t AS MATERIALIZED (\
 
 const POSTGRES: [&str; 2] = [
     "SELECT t.name, false, a.attname::text, NULL::text, t.is_writable, t.relrowsecurity, \
-       t.may_divert, t.is_out_of_reach, a.attgenerated <> '' \
+       t.may_divert, t.is_out_of_reach, a.attgenerated <> '', \
+       EXISTS (SELECT FROM pg_catalog.pg_collation l \
+         WHERE l.oid = a.attcollation AND NOT l.collisdeterministic) \
+       OR EXISTS (SELECT FROM pg_catalog.pg_type y, pg_catalog.pg_type b WHERE y.oid = a.atttypid \
+         AND b.oid = COALESCE(NULLIF(y.typbasetype, 0), y.oid) AND b.typname = 'citext') \
      FROM t JOIN pg_catalog.pg_attribute a ON a.attrelid = t.oid \
      WHERE a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
     "SELECT t.name, false, i.indexrelid::text, a.attname::text, i.indisunique, \
@@ -225,7 +234,7 @@ const POSTGRES: [&str; 2] = [
 
 /// Unlike `table_info`, `table_xinfo` includes generated columns.
 const SQLITE: [&str; 2] = [
-    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE, FALSE, c.hidden IN (2, 3) \
+    "SELECT t.value, FALSE, c.name, NULL, TRUE, FALSE, TRUE, FALSE, c.hidden IN (2, 3), FALSE \
      FROM json_each(?2) t CROSS JOIN pragma_table_xinfo(t.value, ?1) c ORDER BY c.cid",
     "SELECT t.value, FALSE, l.name, i.name, l.\"unique\", l.partial \
      FROM json_each(?2) t CROSS JOIN pragma_index_list(t.value, ?1) l \
@@ -242,7 +251,8 @@ fn mysql_queries(placeholders: &str) -> [String; 2] {
             "{select}, CAST(column_name AS CHAR), CAST(CASE WHEN collation_name LIKE '%nopad%' \
                OR collation_name LIKE '%0900%' THEN data_type END AS CHAR), \
                privileges LIKE '%insert%', FALSE, FALSE, FALSE, \
-               COALESCE(generation_expression, '') <> '' \
+               COALESCE(generation_expression, '') <> '', \
+               COALESCE(RIGHT(collation_name, 4) <> '_bin', FALSE) \
              FROM information_schema.columns WHERE {filter} ORDER BY ordinal_position"
         ),
         format!(

@@ -9,11 +9,13 @@ use super::column::{string_with_format, value_schema};
 use super::message::{Channel, Message};
 use super::reference::{sanitize_id, schema_ref};
 use crate::capture::event::envelope::PREVIOUS_PK;
+use crate::capture::event::routing::topic_parts;
 use crate::capture::{
     AnyEntity, Code, Column, EnvelopeForm, Operation, Payload, SNAPSHOT, piece_text, source_of,
     topic_of, type_of,
 };
 use crate::delivery::destination::of_change;
+use crate::event::tenant::without_segment;
 
 /// What an event reports: a write to a row, or an existing row that a backfill has read.
 #[derive(Clone, Copy)]
@@ -115,8 +117,14 @@ fn message(entity: &AnyEntity, kind: EventKind) -> Message {
     let key_start: String = (entity.ordering_key.as_deref().unwrap_or_default().iter())
         .map_while(|piece| piece_text(entity, &entity.label, past_tense, piece))
         .collect();
-    let destination = (matches!(channel, Channel::Topic(_)) && entity.ordering_key_with.is_none())
-        .then(|| of_change(channel.name(), &entity.label, &key_start).into_owned());
+    let destination =
+        (!entity.computes_topics() && entity.ordering_key_with.is_none()).then(|| {
+            let topic = match topic_parts(entity, &entity.label, past_tense) {
+                (start, Some(end)) => without_segment(&start, &end),
+                (topic, None) => topic,
+            };
+            of_change(&topic, &entity.label, &key_start).into_owned()
+        });
     Message {
         id: format!("{}.{past_tense}", entity.label),
         title,

@@ -49,7 +49,7 @@ impl CustomEvents {
         };
         for event in &self.0 {
             let payload = importer.import_payload(event);
-            let channel = Channel::Topic(event.topic.clone());
+            let channel = Channel::of_custom(&event.topic);
             let is_duplicate = messages
                 .iter()
                 .any(|other| other.channel == channel && other.payload == payload);

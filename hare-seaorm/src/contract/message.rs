@@ -56,6 +56,14 @@ pub(super) enum Channel {
 }
 
 impl Channel {
+    /// Returns the channel of a custom event's topic.
+    pub(super) fn of_custom(topic: &str) -> Self {
+        match topic.contains(crate::event::tenant::PLACEHOLDER) {
+            true => Self::PerTenant(topic.to_owned()),
+            false => Self::Topic(topic.to_owned()),
+        }
+    }
+
     /// Returns the topic, or the entity's label if the topic is chosen at run time.
     pub(super) fn name(&self) -> &str {
         match self {

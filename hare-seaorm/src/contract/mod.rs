@@ -50,6 +50,7 @@ use serde_json::{Map, Value as Json, json};
 use crate::capture::triggers::ORIGIN_HEADER;
 use crate::capture::{AnyEntity, CapturedEntity, all_captured};
 use crate::delivery::HeaderNames;
+use crate::event::tenant::{PLACEHOLDER, TENANT_HEADER};
 use crate::event::transaction::{self, TRANSACTION_ID_HEADER};
 use crate::outbox::CustomEvent;
 use crate::relay::PREVIOUS_HEADER;
@@ -320,7 +321,7 @@ impl Contract {
         #[cfg(feature = "schemars")]
         self.custom_events.append_to(&mut messages, &mut schemas);
         for topic in &self.custom_topics {
-            let channel = Channel::Topic((*topic).to_owned());
+            let channel = Channel::of_custom(topic);
             // An alternative that allows any payload would make the topic's schema useless.
             if messages.iter().all(|other| other.channel != channel) {
                 let is_taken = |id: &str| messages.iter().any(|other| other.id == id);
@@ -359,6 +360,14 @@ impl Contract {
         if self.entities.iter().any(|entity| entity.has_triggers) {
             let description = "`trigger` if a database trigger wrote the event.";
             schema["properties"][ORIGIN_HEADER] =
+                json!({"type": "string", "description": description});
+        }
+        let has_tenant = |topic: &&str| topic.contains(PLACEHOLDER);
+        if self.entities.iter().any(|entity| entity.tenant().is_some())
+            || self.custom_topics.iter().any(has_tenant)
+        {
+            let description = "The tenant, if the event has one.";
+            schema["properties"][TENANT_HEADER] =
                 json!({"type": "string", "description": description});
         }
         if transaction::is_enabled() {

@@ -1,45 +1,117 @@
 //! Chooses the Kafka topic, stream or queue of an event, because a broker keeps order only in one.
 //!
 //! Invariant: the choice depends only on the stored event, so a relay without the entities makes
-//! the same one. Tested in `tests/transports/destinations.rs`.
+//! the same one. The exception is a change with a tenant that 0.2.0 has written. Tested in
+//! `tests/transports/destinations.rs`.
 #![cfg_attr(not(feature = "kafka"), allow(dead_code, reason = "for brokers"))]
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::ops::Range;
 
 use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
 
 use crate::capture::OPERATION_TEXTS;
+use crate::capture::schema::tenant_topics::find_segment;
+use crate::event::cause::parse_header;
+use crate::event::tenant::{self, NO_TENANT, POSITION_HEADER, segment, without_segment};
 use crate::outbox::OutboxEvent;
+
+/// The longest name that Kafka allows, which is the lowest limit of the brokers.
+const MAX_NAME_LEN: usize = 249;
 
 /// How a delivery maps events to destinations.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) enum Destinations {
-    /// [`of_change`] for a captured change, and the topic for any other event.
+    /// The entity's destination for its changes and its custom events, and otherwise the topic.
+    /// Neither has a tenant.
     #[default]
     PerEntity,
+    /// Like `PerEntity`, with the tenant.
+    PerTenant,
     PerTopic,
     Fixed(String),
 }
 
 impl Destinations {
+    /// Returns true if the library chooses the destinations, and tries to keep each key in one.
+    pub(super) fn follow_keys(&self) -> bool {
+        matches!(self, Self::PerEntity | Self::PerTenant)
+    }
+
     pub(super) fn of<'a>(&'a self, event: &'a impl OutboxEvent) -> Cow<'a, str> {
-        let topic = event.topic();
         if let Self::Fixed(name) = self {
-            name.into()
-        } else if *self == Self::PerEntity
-            && without_operation(topic).is_some()
-            && let Some(label) = label_of(event.payload().as_str())
-        {
-            of_change(topic, &label, event.ordering_key().unwrap_or_default())
-        } else {
-            topic.into()
+            return name.into();
         }
+        let (topic, key) = (event.topic(), event.ordering_key().unwrap_or_default());
+        let label = without_operation(topic).and_then(|_| label_of(event.payload().as_str()));
+        let own = segment(tenant::read(event.headers().as_str()).as_deref());
+        let place = place_of_segment(event, &own, label.as_deref());
+        let with_tenant = |part: Option<&str>| {
+            let mut topic = Cow::from(topic);
+            if let Some(Range { start, end }) = place {
+                let (start, end) = (&topic[..start], &topic[end..]);
+                topic = match part {
+                    Some(part) => format!("{start}{part}{end}").into(),
+                    None => without_segment(start, end).into(),
+                };
+            }
+            let (name, has_tenant) = match (&label, entity_of(&topic, key)) {
+                _ if *self == Self::PerTopic => return topic,
+                (Some(label), _) => (of_change(&topic, label, key).into(), place.is_some()),
+                (None, Some(entity)) => (entity, false),
+                (None, None) => return topic,
+            };
+            match part.filter(|_| !has_tenant) {
+                Some(part) => format!("{name}.{part}").into(),
+                None => name.into(),
+            }
+        };
+        let segment = place.clone().map_or(&*own, |place| &topic[place]);
+        if *self == Self::PerEntity || segment == NO_TENANT {
+            return with_tenant(None);
+        }
+        // Kafka allows no `%`. No segment has a dot, so the tenants stay distinct.
+        let name = with_tenant(Some(&segment.replace('%', ".")));
+        if name.len() <= MAX_NAME_LEN {
+            return name;
+        }
+        with_tenant(Some(&format!("x.{}", hex::encode(Sha256::digest(segment)))))
     }
 }
 
+/// Returns the place of the tenant's segment in the topic of `event`. `own` is the segment for its
+/// header, and `label` is that of its entity.
+fn place_of_segment(
+    event: &impl OutboxEvent,
+    own: &str,
+    label: Option<&str>,
+) -> Option<Range<usize>> {
+    let topic = event.topic();
+    let by_default = || {
+        let start = without_operation(topic)?.strip_suffix(own)?;
+        (start.strip_suffix('.')? == label?.to_lowercase()).then_some(start.len())
+    };
+    let start = parse_header::<usize>(event.headers(), POSITION_HEADER).or_else(by_default);
+    if let Some(start) = start.filter(|&at| topic.get(at..).is_some_and(|it| it.starts_with(own))) {
+        return Some(start..start + own.len());
+    }
+    let is_own = |label| label_of(event.payload().as_str()).as_deref() == Some(label);
+    Some(find_segment(topic).find(|(label, _)| is_own(*label))?.1)
+}
+
+/// Returns the destination of the entity whose label starts `key`, if `topic` is under it.
+fn entity_of(topic: &str, key: &str) -> Option<String> {
+    let (label, _) = key.split_once(':')?;
+    let (_, name) = label.rsplit_once('.')?;
+    let entity = label.to_lowercase();
+    let is_under = topic.strip_prefix(&entity)?.starts_with('.');
+    (is_under && name.starts_with(char::is_uppercase)).then_some(entity)
+}
+
 /// Returns the destination of a change of the entity `label`: its topic without the operation. If
-/// `key` starts with a parent's label, that replaces the entity's own. A tenant's part stays.
+/// `key` starts with a parent's label, that replaces the entity's own.
 pub(crate) fn of_change<'t>(topic: &'t str, label: &str, key: &str) -> Cow<'t, str> {
     let Some(entity) = without_operation(topic) else {
         return topic.into();

@@ -6,6 +6,7 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::DeliveryError;
 use super::header_filter::{HeaderFilter, LIBRARY_PREFIX, has_library_prefix, parse_headers};
+use crate::event::tenant::POSITION_HEADER;
 use crate::json::{Token, tokens};
 use crate::outbox::OutboxEvent;
 
@@ -41,8 +42,8 @@ pub(crate) type Header = (String, String);
 /// - A name must match in full, ignoring ASCII case. It is compared with the event's header before
 ///   the transport encodes that.
 /// - The library's headers are always sent, and so is any header that starts with `hare-outbox-`.
-///   The exception is the ordering key of a `WebhookDelivery`. Its own list and that of an
-///   enclosing `Receiver` or `Subscription` each withhold the key unless they name its header.
+///   The exceptions are the ordering key and the tenant in a `WebhookDelivery`. Its own list and
+///   that of an enclosing `Receiver` or `Subscription` each withhold them unless they are named.
 /// - The [cause](crate::relay::CAUSE_ID_HEADER), its depth and `hare-undo` are sent only if they
 ///   are listed.
 /// - An empty list, such as `Vec::<String>::new()`, sends no other header of the event.
@@ -140,7 +141,7 @@ impl HeaderNames {
         event: &M,
     ) -> Result<(Vec<Header>, Option<Header>), DeliveryError> {
         let mut stored = parse_headers(event.headers())?;
-        stored.retain(|name, _| self.filter.allows(name));
+        stored.retain(|name, _| self.filter.allows(name) && name != POSITION_HEADER);
         let library_headers = [
             (self.event_id(), Some(event.id().to_string())),
             (self.topic(), Some(event.topic().to_owned())),

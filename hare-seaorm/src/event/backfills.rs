@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// The stored form of `hare_subscription.backfills`, as JSON. The sets have the labels of entities.
+/// The stored form of `hare_subscription.backfills`, as JSON. It names entities by their labels.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Backfills {
@@ -16,6 +16,9 @@ pub(crate) struct Backfills {
     /// The entities that a relay must have to run the latest backfill, or that a cancelled one has
     /// left out.
     pub(crate) running: BTreeSet<String>,
+    /// The tenants to which the latest backfill is restricted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tenants: Option<BTreeSet<String>>,
     /// Whether a backfill was cancelled, and has been neither requested again nor dismissed.
     pub(crate) is_cancelled: bool,
 }
@@ -24,6 +27,7 @@ impl Backfills {
     /// Returns the state once a backfill has begun that covers the pending entities.
     pub(crate) fn begun(mut self) -> Self {
         self.running = std::mem::take(&mut self.pending);
+        self.tenants = None;
         self
     }
 

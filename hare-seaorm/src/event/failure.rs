@@ -3,9 +3,9 @@
 //! The stored topics of the subscriptions decide which dead letters get one. All relays and
 //! operators therefore agree, without further state.
 //!
-//! Invariant: a failure event only refers to its dead letter. It has none of that event's payload,
-//! headers, ordering key or error, so an erasure needs to find it only to overwrite a custom
-//! column. Tested in `tests/subscriptions/failures.rs`.
+//! Invariant: a failure event only refers to its dead letter. It has that event's tenant, but none
+//! of its payload, other headers, ordering key or error. The erasure of a row therefore needs to
+//! find it only to overwrite a custom column. Tested in `tests/subscriptions/failures.rs`.
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

@@ -3,6 +3,7 @@
 use hashlink::LinkedHashMap;
 use serde::Serialize;
 
+use super::tenant::is_tenant_header;
 use super::transaction::TRANSACTION_ID_HEADER;
 use crate::error::Error;
 use crate::json::{object_text, to_text, write_string};
@@ -64,10 +65,10 @@ impl Headers {
 
     /// Sets a header to `value`, which must be JSON text, and moves the header to the end.
     ///
-    /// It discards a transaction id, which a handler may have copied from another event. Only the
-    /// insert knows the event's own.
+    /// It discards a transaction id or a tenant, which a handler may have copied from another
+    /// event. The event's own are added to the finished JSON text.
     pub(crate) fn set_json(&mut self, name: String, value: String) {
-        if name.eq_ignore_ascii_case(TRANSACTION_ID_HEADER) {
+        if name.eq_ignore_ascii_case(TRANSACTION_ID_HEADER) || is_tenant_header(&name) {
             return;
         }
         self.0.insert(name, value);

@@ -24,6 +24,7 @@ pub(crate) mod serialize;
 mod status;
 mod stored_headers;
 pub(crate) mod subscription;
+pub(crate) mod tenant;
 pub(crate) mod topics;
 pub(crate) mod transaction;
 pub(crate) mod undo;

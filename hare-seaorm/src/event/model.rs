@@ -8,7 +8,8 @@ use sea_orm::sea_query::ArrayType;
 use sea_orm::{EntityTrait, FromQueryResult, ModelTrait};
 use uuid::Uuid;
 
-use super::transaction;
+use super::{tenant, transaction};
+use crate::error::Error;
 use crate::json::JsonText;
 use crate::wakeup::OutboxWakeup;
 
@@ -127,6 +128,14 @@ pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'sta
     /// [`enable_transaction_ids`](crate::enable_transaction_ids).
     fn transaction_id(&self) -> Option<Uuid> {
         transaction::read(self.headers())
+    }
+    /// Returns the tenant in the header [`TENANT_HEADER`](crate::outbox::TENANT_HEADER), as in
+    /// `event.tenant::<i32>()?`. Events that 0.2.0 has written lack that header.
+    ///
+    /// # Errors
+    /// Returns [`Error::Unsupported`] if the tenant is not a `T`.
+    fn tenant<T: FromStr>(&self) -> Result<Option<T>, Error> {
+        tenant::parse(tenant::read(self.headers().as_str()))
     }
     /// Returns the ordering key. A [relay](crate::OutboxRelay) orders the events of each key.
     fn ordering_key(&self) -> Option<&str>;

@@ -2,12 +2,14 @@
 
 use std::fmt;
 use std::ops::Deref;
+use std::str::FromStr;
 
 use serde::de::DeserializeOwned;
 
 use super::decode::DEPLOY_WRITER;
 use super::upcast::Upcasts;
 use crate::error::Error;
+use crate::event::tenant;
 use crate::inbox::change::{Members, redacted_message};
 use crate::outbox::topics::quote;
 use crate::outbox::{self, CustomEvent, OutboxEvent};
@@ -15,7 +17,8 @@ use crate::outbox::{self, CustomEvent, OutboxEvent};
 /// A custom event with its payload decoded as `T`, to which it dereferences.
 ///
 /// A [typed handler](crate::Subscription::typed) that takes it subscribes to the topic of `T`. `M`
-/// is the model of the outbox.
+/// is the model of the outbox. If the topic has `{tenant}`, the handler subscribes to all topics
+/// that start with the text before that, and skips those of other types.
 ///
 /// A payload that does not fit `T` is a failed attempt. The relay does not start if the topic
 /// contains `*` or `?`.
@@ -54,11 +57,23 @@ impl<T: CustomEvent + DeserializeOwned, M: OutboxEvent> ReceivedEvent<T, M> {
     /// Returns [`Error::Unsupported`] if the event has another topic, or if its payload does not
     /// fit `T`. The error contains no values of the payload.
     pub fn from_event(event: M) -> Result<Self, Error> {
-        if event.topic() != T::TOPIC {
+        if !tenant::has_template(event.topic(), T::TOPIC) {
             let reason = format!("it has the topic {}", quote(event.topic()));
             return Err(decode_error(&event, T::TOPIC, reason));
         }
         Self::with_upcasts(event, &Upcasts::default())
+    }
+
+    /// Returns the event's [tenant](crate::OutboxMessage::tenant), as in `event.tenant::<i32>()?`.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Unsupported`] if the tenant is not a `V`.
+    pub fn tenant<V: FromStr>(&self) -> Result<Option<V>, Error> {
+        match tenant::segment_in(self.event.topic(), T::TOPIC) {
+            Some(segment) => tenant::parse(tenant::from_segment(segment)),
+            None => self.event.tenant(),
+        }
     }
 
     /// Accepts any topic, because a subscription can list a former one.

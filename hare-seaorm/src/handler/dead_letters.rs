@@ -4,6 +4,7 @@
 //! discarding handler runs last, so no state has to record that it has succeeded. Tested in
 //! `tests/subscriptions/discarding.rs`.
 
+use std::collections::HashMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -44,6 +45,8 @@ pub(crate) struct Failure {
     pub(super) id: Uuid,
     /// The name of the failing subscription.
     pub(super) subscription: String,
+    /// The `TOPIC` of the type that its handler takes, if this relay declares such a handler.
+    pub(super) handled_topic: Option<&'static str>,
     age: Duration,
     /// The queue of the failing subscription.
     queue: Store,
@@ -54,11 +57,19 @@ pub(crate) struct Failure {
 pub(crate) struct DeadLetterAccess {
     store: OnceLock<Store>,
     subscription_id: AtomicI64,
+    /// The [`Failure::handled_topic`] of each subscription, by name.
+    handled_topics: OnceLock<HashMap<String, &'static str>>,
 }
 
 impl DeadLetterAccess {
     /// Sets the handler's subscription and outbox. Call it before delivering an event.
-    pub(crate) fn attach(&self, stored: &StoredSubscription, store: &Store) {
+    pub(crate) fn attach(
+        &self,
+        stored: &StoredSubscription,
+        store: &Store,
+        handled_topics: impl Iterator<Item = (String, &'static str)>,
+    ) {
+        self.handled_topics.get_or_init(|| handled_topics.collect());
         self.subscription_id.store(stored.id, Ordering::Relaxed);
         // On a former primary, a new dead letter would look as if it had been retried.
         self.store.get_or_init(|| store.for_any_run().on_primary());
@@ -111,8 +122,10 @@ impl DeadLetterAccess {
                 return Ok(None);
             }
         }
+        let handled = self.handled_topics.get();
         let failure = Failure {
             id: failure.id(),
+            handled_topic: handled.and_then(|it| it.get(&payload.subscription).copied()),
             subscription: payload.subscription,
             age: (now - failure.created_at()).to_std().unwrap_or_default(),
             queue,

@@ -9,11 +9,13 @@ use sea_orm::Value;
 
 use super::change_filter::ChangeFilter;
 use super::dead_letters::{DeadLetterAccess, Failure};
+use super::label::tenant_of;
 use super::missing_fields::read_missing;
 use super::upcast::{Upcast, Upcasts};
 use crate::context::{ContextHeaders, current_cause, with_context};
 use crate::delivery::{DeliveryError, DeliveryResult, OutboxDelivery, Receipt};
 use crate::error::{ConfigError, Error};
+use crate::event::tenant::{PLACEHOLDER, from_segment, has_template, segment_in};
 use crate::forward::forward_async;
 use crate::outbox::OutboxEvent;
 use crate::outbox::topics::quote;
@@ -92,23 +94,41 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     pub(super) fn accepts(&self, event: &M) -> Result<bool, DeliveryError> {
         match &self.filter {
             Filter::Changes(changes) => changes.accepts(event, &self.upcasts),
-            // The payload of another topic might fit the type by accident.
-            Filter::Custom(topic) if *topic != event.topic() && self.dead_letters.is_some() => {
+            Filter::Custom(own) if !self.has_listed_topics && !has_template(event.topic(), own) => {
+                let start = own.split_once(PLACEHOLDER).map(|(start, _)| start);
+                if start.is_some_and(|start| event.topic().starts_with(start)) {
+                    return Ok(false);
+                }
+                // A subscription that was created at run time can have any topics.
                 Err(DeliveryError::failed(format!(
-                    "the dead letter has the topic {}, but the handler takes only `{topic}`: take \
-                     `FailedEvent<outbox::Model>`, or list fewer subscriptions in `failures_of`",
-                    quote(event.topic())
-                )))
-            }
-            // A subscription that was created at run time can have any topics.
-            Filter::Custom(topic) if *topic != event.topic() && !self.has_listed_topics => {
-                Err(DeliveryError::failed(format!(
-                    "the handler takes only events of the topic `{topic}`: remove the other topics \
+                    "the handler takes only events of the topic `{own}`: remove the other topics \
                      with `hare-outbox subscriptions set-topics`"
                 )))
             }
             Filter::All | Filter::Custom(_) | Filter::Received => Ok(true),
         }
+    }
+
+    /// Like [`accepts`](Self::accepts), for the dead letter of `failure`.
+    fn accepts_dead_letter(&self, event: &M, failure: &Failure) -> Result<bool, DeliveryError> {
+        let Filter::Custom(own) = self.filter else {
+            return self.accepts(event);
+        };
+        // The payload of another topic might fit the type by accident.
+        let topic = event.topic();
+        let mut ends = topic.match_indices('.').map(|(dot, _)| &topic[dot + 1..]);
+        let is_own = has_template(topic, own)
+            || match failure.handled_topic {
+                Some(handled) => handled == own,
+                None => ends.any(|end| has_template(end, own)),
+            };
+        is_own.then_some(true).ok_or_else(|| {
+            DeliveryError::failed(format!(
+                "the dead letter has the topic {}, but the handler takes only `{own}`: take \
+                 `FailedEvent<outbox::Model>`, or list fewer subscriptions in `failures_of`",
+                quote(topic)
+            ))
+        })
     }
 
     /// Runs `decode` for `event`. If that fails, it runs again with the values that a change lacks.
@@ -131,7 +151,16 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
 
     async fn call(&self, event: &M, failure: Option<&Failure>) -> DeliveryResult {
         let call = |upcasts: &Upcasts| (self.call)(event.clone(), failure, upcasts);
-        self.decoded(event, call).await?.await
+        let call = self.decoded(event, call).await?;
+        // A topic from `TenantTopics` can have another tenant than the header.
+        if let Filter::Custom(own) = self.filter
+            && let Some(segment) = segment_in(event.topic(), own)
+        {
+            let mut context = ContextHeaders::new();
+            context.tenant = Some(from_segment(segment));
+            return with_context(context, call).await;
+        }
+        call.await
     }
 
     /// Calls the handler, unless it skips `event`.
@@ -151,14 +180,15 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     async fn handle_failure(&self, dead_letters: &DeadLetterAccess, event: &M) -> DeliveryResult {
         let loaded = dead_letters.load(event, self.discards_dead_letters).await?;
         let (dead_letter, failure) = match loaded {
-            Some(found) if self.accepts(&found.0)? => found,
+            Some(found) if self.accepts_dead_letter(&found.0, &found.1)? => found,
             _ => return Ok(Receipt::default()),
         };
         let mut awaited = None;
         if self.discards_dead_letters {
             awaited = Some(dead_letters.wait_for_others(event, &failure).await?);
         }
-        let headers = ContextHeaders::inherited(dead_letter.headers(), &self.inherited_headers);
+        let mut headers = ContextHeaders::inherited(dead_letter.headers(), &self.inherited_headers);
+        headers.tenant = Some(tenant_of(&dead_letter));
         let receipt = with_context(headers, self.call(&dead_letter, Some(&failure))).await?;
         if let Some(awaited) = awaited {
             failure.discard(&dead_letter, &awaited).await?;

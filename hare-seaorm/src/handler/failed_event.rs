@@ -34,8 +34,12 @@ use crate::outbox::{self, OutboxEvent};
 /// event. If the event has been deleted, the relay logs `hare.failure_not_handled`.
 ///
 /// Conditions, `upcast`, `default_value` and `inherit_headers` apply to the dead letter, but
-/// `forward_headers` does not. If `I` cannot decode it, or is the `ReceivedEvent` of another topic,
-/// the attempt fails. To handle such events too, take `FailedEvent<outbox::Model>`.
+/// `forward_headers` does not. The handler's events get its tenant.
+///
+/// If `I` cannot decode the dead letter, the attempt fails. To handle such events too, take
+/// `FailedEvent<outbox::Model>`. A `ReceivedEvent<T>` takes the topic of `T`, and every topic of a
+/// subscription that this relay declares with a handler of `T`. Unless the relay declares that
+/// subscription with another type, the topic can also have a prefix, such as `received.`.
 #[doc(alias = "fault", alias = "dead letter handler")]
 #[derive(Clone)]
 #[derive_where(Debug)] // omits the event and the error, to keep their values out of logs

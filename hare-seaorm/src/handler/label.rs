@@ -1,8 +1,12 @@
-//! Finds the entity that an event belongs to, without decoding its rows.
+//! Finds the entity and the tenant that an event belongs to, without decoding its rows.
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+
+use crate::capture::schema::tenant_topics::find_segment;
+use crate::event::tenant;
+use crate::outbox::OutboxEvent;
 
 /// The members that identify an envelope, or a CloudEvent that contains one.
 #[derive(Deserialize)]
@@ -21,6 +25,15 @@ pub(crate) fn label_of(payload: &str) -> Option<String> {
         members = serde_json::from_str(members.data?.get()).ok()?;
     }
     members.operation.and(members.model)
+}
+
+/// Returns the tenant of `event`. A change of 0.2.0 has it only in its topic.
+pub(crate) fn tenant_of(event: &impl OutboxEvent) -> Option<String> {
+    tenant::read(event.headers().as_str()).or_else(|| {
+        let is_own = |label| label_of(event.payload().as_str()).as_deref() == Some(label);
+        let (_, range) = find_segment(event.topic()).find(|(label, _)| is_own(*label))?;
+        tenant::from_segment(&event.topic()[range])
+    })
 }
 
 #[cfg(test)]

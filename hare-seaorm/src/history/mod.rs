@@ -140,10 +140,8 @@ pub use change::difference::Difference;
 pub use entity::{ActiveModel, Column, Entity, Model, PrimaryKey, Relation};
 pub use erasure::column::{ColumnErasureReport, erase_column};
 pub use erasure::options::{EraseOptions, ErasureReport};
-pub use erasure::tenant::{TenantErasureReport, erase_tenant};
+pub use erasure::tenant::{EraseTenant, TenantErasureReport, erase_tenant};
 pub use erasure::{erase, erase_with};
-#[cfg(feature = "dashboard")]
-pub(crate) use erasure::{tenant::TenantErasure, tenant_selector::TenantSelector};
 pub use read::family::Family;
 pub use read::key_search::{with_key, with_keys};
 pub use read::load::{of, of_id, with_header};

@@ -41,6 +41,11 @@ impl CustomColumns {
         self.0.push(entry);
     }
 
+    pub(super) fn get(&self, column: &str) -> Option<&Value> {
+        let entry = self.0.iter().find(|entry| entry.column == column)?;
+        Some(&entry.value)
+    }
+
     /// Validates the columns that were set.
     ///
     /// `built_in_reason` takes the name of a built-in column and returns the reason for the error.

@@ -1,12 +1,14 @@
 //! [`CustomEvent`], a payload type that states its topic.
 
+use sea_orm::Value;
 use serde::Serialize;
 
 use super::message::OutboxMessage;
+use super::tenant::fill_topic;
 use crate::error::Error;
-use crate::event::OutboxEntity;
 use crate::event::disabling::SubscriptionDisabled;
-use crate::event::topics::DISABLED_TOPIC;
+use crate::event::topics::{DISABLED_TOPIC, quote};
+use crate::event::{OutboxEntity, tenant};
 
 /// The payload of a custom event, with its topic.
 ///
@@ -44,8 +46,30 @@ pub trait CustomEvent {
     /// The topic of these events, such as `mail.receipt`. Give each type its own.
     ///
     /// It must have 1 to 255 characters. Leave out `*` and `?`, which a subscription cannot match
-    /// literally.
+    /// literally. It can contain [`{tenant}`](OutboxMessage::tenant), as in `mail.sent.{tenant}`.
+    /// No other topic may then fit that form, because a handler would take it for a tenant's.
     const TOPIC: &'static str;
+
+    /// Returns the topic of one tenant's events, for a subscription, a listener or a pull.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Validation`] if [`TOPIC`](Self::TOPIC) lacks `{tenant}`, or if `tenant` is
+    /// NULL or ends with a space.
+    fn tenant_topic(tenant: impl Into<Value>) -> Result<String, Error>
+    where
+        Self: Sized,
+    {
+        let mut topic = Self::TOPIC.to_owned();
+        if fill_topic(&mut topic, Some(&Some(tenant::required(&tenant.into())?)))?.is_none() {
+            let reason = "all tenants share it; add `{tenant}` to the `TOPIC`";
+            return Err(Error::validation(
+                format!("the topic {}", quote(&topic)),
+                reason,
+            ));
+        }
+        Ok(topic)
+    }
 
     /// Creates a message with this payload, for the built-in outbox.
     ///

@@ -62,6 +62,7 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// Returns [`Error::Validation`], without writing anything, if:
 ///
 /// - the topic or a key is empty or longer than 255 characters;
+/// - the topic has `{tenant}` and the message has no tenant, or the tenant ends with a space;
 /// - the id is not a UUIDv7;
 /// - the due time, the maximum wait or `max_attempts` is out of range;
 /// - the message has a schedule key, but no due time;
@@ -76,8 +77,8 @@ use crate::wakeup::{OutboxWakeup, SignalBatch};
 /// - the wakeup is misconfigured or does not support this database.
 ///
 /// Returns [`Error::Integrity`] if the event violates another unique or foreign key of the table,
-/// for example on its id or a custom column. In a custom outbox with a `#[hare(tenant)]` column, it
-/// is also returned if another tenant's event has the idempotency key or the schedule key.
+/// for example on its id or a custom column. It is also returned if the event of another
+/// [tenant](OutboxMessage::tenant) has the idempotency key or the schedule key.
 ///
 /// Returns an error that [is retryable](Error::is_retryable) if:
 ///

@@ -12,13 +12,14 @@ use uuid::Uuid;
 
 use super::columns::{CustomColumns, MANAGED_COLUMN_REASON};
 use super::entity;
+use super::tenant::{fill_topic, resolve};
 use super::validation::{
     check_conflict_columns, check_id, check_key, check_max_wait, check_not_before,
     checked_max_attempts, reject_nul_in,
 };
 use crate::context;
 use crate::error::Error;
-use crate::event::{Headers, OutboxEntity};
+use crate::event::{Headers, OutboxEntity, tenant};
 use crate::json::to_text;
 use crate::store::schedule::KeyRequest;
 use crate::store::sql::conventions::erased::{NOT_ERASED_HEADER, looks_erased};
@@ -66,6 +67,7 @@ struct Draft {
     /// JSON text.
     payload: String,
     headers: Headers,
+    tenant: Option<Value>,
     ordering_key: Option<String>,
     idempotency_key: Option<String>,
     not_before: Option<DueTime>,
@@ -143,6 +145,29 @@ impl<E: OutboxEntity> OutboxMessage<E> {
     #[doc(alias = "partition key", alias = "message group", alias = "FIFO")]
     pub fn ordering_key(mut self, key: impl Into<String>) -> Self {
         self.draft.ordering_key = Some(key.into());
+        self
+    }
+
+    /// Sets the tenant, which can be an integer, a UUID or a string. NULL means no tenant.
+    ///
+    /// By default, the message has the tenant of the [context] or of the event whose handler writes
+    /// it. The tenant is stored in [`TENANT_HEADER`](super::TENANT_HEADER), and in the
+    /// `#[hare(tenant)]` column of a custom outbox. Setting that column also sets the tenant.
+    ///
+    /// If the topic contains `{tenant}`, the percent-encoded tenant replaces that, so that a
+    /// subscription or a pull can select it. Such a message needs a tenant, and NULL gives `~none`.
+    ///
+    /// ```
+    /// # fn main() -> Result<(), hare_seaorm::Error> {
+    /// let message = hare_seaorm::OutboxMessage::new("public.{tenant}.paid", &5)?.tenant(7);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// [context]: crate::capture::ContextHeaders::tenant
+    #[doc(alias = "multi-tenant", alias = "organization")]
+    pub fn tenant(mut self, tenant: impl Into<Value>) -> Self {
+        self.draft.tenant = Some(tenant.into());
         self
     }
 
@@ -325,6 +350,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         if draft.max_wait.is_some() && draft.ordering_key.is_none() {
             draft.ordering_key.clone_from(&draft.schedule_key);
         }
+        let tenant = resolve::<E>(draft.tenant.as_ref(), &mut draft.custom_columns)?;
+        let position = fill_topic(&mut draft.topic, tenant.as_ref())?;
         check_key("the topic", &draft.topic, reject_nul)?;
         if let Some(key) = &draft.ordering_key {
             check_key("the ordering key", key, reject_nul)?;
@@ -356,7 +383,8 @@ impl<E: OutboxEntity> OutboxMessage<E> {
             // The header does not decide when the event is due, so the writer's clock will do.
             not_before::stamp(&mut headers, due.at(chrono::Utc::now()));
         }
-        let headers = headers.to_json();
+        let mut headers = headers.to_json();
+        tenant::stamp(&mut headers, tenant.flatten().as_deref(), position);
         if reject_nul {
             reject_nul_in("the payload", &draft.payload)?;
             reject_nul_in("a header", &headers)?;

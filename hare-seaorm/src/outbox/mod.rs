@@ -20,6 +20,7 @@ mod schedule;
 mod tenant;
 mod validation;
 
+pub use crate::event::tenant::TENANT_HEADER;
 pub use crate::event::transaction::TRANSACTION_ID_HEADER;
 pub use crate::event::{DeadLetter, OutboxEntity, OutboxEvent, Status};
 pub(crate) use crate::event::{Headers, backlog, listed, topics};

@@ -1,27 +1,78 @@
-//! Refuses a message whose idempotency key or schedule key belongs to another tenant, in an outbox
-//! that marks its tenant's column.
+//! Gives a message its tenant, and refuses it if another tenant holds its idempotency key or its
+//! schedule key.
 //!
 //! The message would be dropped as a duplicate, or would replace the other tenant's event. Tested
-//! in `tests/it/outbox/tenants.rs`.
+//! in `tests/life/tenants/messages.rs` and `tests/it/outbox/tenants.rs`.
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::{ColumnTrait, ColumnType, DbBackend, DbErr, IdenStatic, ModelTrait, Value};
+use sea_orm::{DbBackend, DbErr, IdenStatic, ModelTrait, Value};
 
+use super::columns::CustomColumns;
 use crate::connection::{Conn, Visibility};
+use crate::context;
 use crate::error::Error;
+use crate::event::tenant::{self, PLACEHOLDER};
+use crate::event::topics::quote;
 use crate::event::{OutboxEntity, OutboxEvent};
 use crate::store::schedule::{KeyRequest, Prepared};
 use crate::store::write::idempotency::find_by_ids;
 use crate::store::write::insert::NewEvent;
+
+/// Returns the tenant of a message, and sets the outbox's tenant column to it. The result is
+/// `Some(None)` if the message has chosen NULL.
+pub(super) fn resolve<E: OutboxEntity>(
+    given: Option<&Value>,
+    columns: &mut CustomColumns,
+) -> Result<Option<Option<String>>, Error> {
+    let (given, column) = (
+        given.map(tenant::of_argument).transpose()?,
+        E::tenant_column(),
+    );
+    if let Some(value) = column.as_ref().and_then(|it| columns.get(it.0.as_str())) {
+        let set = tenant::of_column(value)?;
+        if given.is_some_and(|given| given != set) {
+            let reason = "it differs from the outbox's tenant column; set only one of them";
+            return Err(Error::validation("the tenant", reason));
+        }
+        return Ok(Some(set));
+    }
+    let tenant = given.or_else(|| context::current_tenant().map(Some));
+    if let (Some((column, kind)), Some(Some(text))) = (column, &tenant) {
+        // The check of the columns refuses a text that does not fit.
+        let value = tenant::to_value(text, &kind).unwrap_or_else(|| text.into());
+        columns.set::<E>(column, value);
+    }
+    Ok(tenant)
+}
+
+/// Replaces the [`PLACEHOLDER`] in `topic`, and returns its position.
+pub(super) fn fill_topic(
+    topic: &mut String,
+    tenant: Option<&Option<String>>,
+) -> Result<Option<usize>, Error> {
+    let Some((start, end)) = topic.split_once(PLACEHOLDER) else {
+        return Ok(None);
+    };
+    let refuse = |reason| Error::validation(format!("the topic {}", quote(topic)), reason);
+    if end.contains(PLACEHOLDER) {
+        return Err(refuse("it has `{tenant}` twice; remove one"));
+    }
+    let tenant = tenant.ok_or_else(|| {
+        refuse("the message has no tenant; call `tenant` on it, or on the context's headers")
+    })?;
+    let position = start.len();
+    *topic = format!("{start}{}{end}", tenant::segment(tenant.as_deref()));
+    Ok(Some(position))
+}
 
 /// Fails if `holder`, which has the idempotency key of `event`, belongs to another tenant.
 pub(super) fn check_holder<E: OutboxEntity>(
     holder: &E::Model,
     event: &NewEvent,
 ) -> Result<(), Error> {
-    let held = E::tenant_column().map(|(column, _)| holder.get(column));
-    check::<E>("idempotency", held, event)
+    let own = tenant::read(&event.headers);
+    check::<E>("idempotency", tenant_of::<E>(holder), own)
 }
 
 /// Fails if one of `events` would replace an event of another tenant: a stored one, or an earlier
@@ -32,9 +83,10 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
     events: &[NewEvent],
     keys: &[Option<KeyRequest>],
 ) -> Result<(), DbErr> {
-    let Some((column, _)) = E::tenant_column() else {
+    let own = Vec::from_iter(events.iter().map(|event| tenant::read(&event.headers)));
+    if E::tenant_column().is_none() && own.iter().all(Option::is_none) {
         return Ok(());
-    };
+    }
     let names: HashMap<_, _> = prepared.pending_events().collect();
     let mut ids = Vec::from_iter(names.keys().copied());
     let unlocked = conn.outside_snapshot(Visibility::Uncommitted);
@@ -45,43 +97,46 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
         ids.retain(|id| !found.contains(id));
         stored.extend(find_by_ids::<E>(conn, &ids, true).await?);
     }
-    let mut tenants: HashMap<&str, Value> = (stored.iter())
-        .filter_map(|event| Some((*names.get(&event.id())?, event.get(column))))
+    let mut tenants: HashMap<&str, Option<String>> = (stored.iter())
+        .filter_map(|event| Some((*names.get(&event.id())?, tenant_of::<E>(event))))
         .collect();
-    for (event, key) in events.iter().zip(keys) {
-        if let Some(key) = key {
-            let held = tenants.insert(&key.name, tenant_of(event, column));
-            check::<E>("schedule", held, event)?;
+    for (own, key) in own.into_iter().zip(keys) {
+        if let Some(held) = (key.as_ref()).and_then(|key| tenants.insert(&key.name, own.clone())) {
+            check::<E>("schedule", held, own)?;
         }
     }
     Ok(())
 }
 
-/// Returns the value that `event` sets in `column`, or NULL if it sets none.
-fn tenant_of(event: &NewEvent, column: impl IdenStatic) -> Value {
-    let mut values = event.extra_values.iter();
-    let set = values.find(|extra| extra.column == column.as_str());
-    set.map_or(Value::Bool(None), |extra| extra.value.clone())
+fn tenant_of<E: OutboxEntity>(event: &E::Model) -> Option<String> {
+    match E::tenant_column() {
+        Some((column, _)) => tenant::of_column(&event.get(column)).ok()?,
+        None => tenant::read(event.headers().as_str()),
+    }
 }
 
-/// Fails if `held`, the tenant that holds a key of this `kind`, is not that of `event`.
-fn check<E: OutboxEntity>(kind: &str, held: Option<Value>, event: &NewEvent) -> Result<(), Error> {
-    let Some(((column, _), held)) = E::tenant_column().zip(held) else {
-        return Ok(());
+/// Fails if `held`, the tenant that holds a key of this `kind`, is another than `own`.
+///
+/// Without a tenant column, an event without a tenant conflicts with none. It can be the same event
+/// from an older version, or from outside a request.
+fn check<E: OutboxEntity>(
+    kind: &str,
+    held: Option<String>,
+    own: Option<String>,
+) -> Result<(), Error> {
+    let reason = match E::tenant_column() {
+        _ if held == own => return Ok(()),
+        Some((column, _)) => format!(
+            "the {kind} key belongs to an event with another `{}`; set the message's tenant, and \
+             include it in the key",
+            column.as_str()
+        ),
+        None if held.is_none() || own.is_none() => return Ok(()),
+        None => format!(
+            "the {kind} key belongs to an event of another tenant; include the tenant in the key, \
+             or call `tenant(None::<i32>)` on a message that all tenants share"
+        ),
     };
-    let is_padded = matches!(column.def().get_column_type(), ColumnType::Char(_));
-    let normalize = |value: Value| match value {
-        Value::String(Some(text)) if is_padded => Some(text.trim_end_matches(' ').into()),
-        value => (value != value.as_null()).then_some(value),
-    };
-    if normalize(held) == normalize(tenant_of(event, column)) {
-        return Ok(());
-    }
-    let reason = format!(
-        "the {kind} key belongs to an event with another `{}`; set that column on the message, and \
-         include the tenant in the key",
-        column.as_str()
-    );
     let source = None;
     Err(Error::Integrity { reason, source })
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::event::tenant::has_template;
 use crate::outbox::topics::TopicPattern;
 use crate::outbox::{self, CustomEvent, OutboxEntity, OutboxEvent};
 
@@ -166,7 +167,11 @@ impl<M: OutboxEvent> Events<M> {
     pub fn all_of<T: CustomEvent + DeserializeOwned>(&self) -> Vec<T> {
         let mut payloads = Vec::new();
         // A closure would hide the caller's location from the panic.
-        for event in self.0.iter().filter(|event| event.topic() == T::TOPIC) {
+        for event in self
+            .0
+            .iter()
+            .filter(|event| has_template(event.topic(), T::TOPIC))
+        {
             let json = event.payload().as_str();
             match serde_json::from_str(json) {
                 Ok(payload) => payloads.push(payload),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hare_seaorm::outbox::OutboxEvent;
 use hare_seaorm::{Error, OutboxMessage, outbox};
 use hare_seaorm_migration::OutboxTable;
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
@@ -86,6 +87,18 @@ async fn a_change_fills_the_column_from_its_row(t: Orgs) {
     }
     desk::Entity::delete_by_id(2).exec(&t.db).await.unwrap();
     assert_eq!(orgs(&t).await, [Some(1), Some(10), Some(10)]);
+}
+
+#[on_every_backend]
+async fn a_messages_tenant_and_the_column_set_each_other(t: Orgs) {
+    for message in [message(None).tenant("7"), message(Some(7))] {
+        let event = outbox::enqueue(&t.db, message).await.unwrap().event;
+        assert_eq!((event.org, event.tenant().unwrap()), (Some(7), Some(7)));
+    }
+    for refused in [message(Some(7)).tenant(8), message(None).tenant("acme")] {
+        let result = outbox::enqueue(&t.db, refused).await;
+        assert!(matches!(result, Err(Error::Validation { .. })));
+    }
 }
 
 #[on_backends(sqlite)]

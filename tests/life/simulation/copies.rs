@@ -39,13 +39,13 @@ impl Row {
 }
 
 /// Loads all rows. `tenant` restricts the invoices.
-pub async fn load(db: &Connection, tenant: Option<i32>) -> Result<Rows> {
+pub async fn load(db: &Connection, tenant: Option<&str>) -> Result<Rows> {
     let mut rows = Rows::new();
     for account in account::Entity::find().all(db).await? {
         rows.insert((Entity::Account, account.id), Row::of_account(&account));
     }
     for invoice in invoice::Entity::find().all(db).await? {
-        if tenant.is_none_or(|tenant| tenant == invoice.tenant_id) {
+        if tenant.is_none_or(|tenant| tenant == invoice.tenant_id.trim_end()) {
             rows.insert((Entity::Invoice, invoice.id), Row::new(&invoice.status));
         }
     }
@@ -116,7 +116,7 @@ pub fn compare(
     Ok(())
 }
 
-/// A client of tenant 7 that follows the manual's sync recipe.
+/// A client of the first tenant that follows the manual's sync recipe.
 #[derive(Default)]
 pub struct Client {
     rows: Rows,
@@ -128,14 +128,14 @@ impl Client {
     pub async fn pull(&mut self, process: &Process, limit: usize) -> Result<PullStatus> {
         let (db, version) = (&process.db, process.version);
         let mut entities = vec![Entity::Account, Entity::Invoice];
-        let mut topics = tenant_topics::<invoice::Entity>(7)?;
+        let mut topics = tenant_topics::<invoice::Entity>(process.tenant)?;
         topics.push("firm.account.*".to_owned());
         topics.extend(process.shares_mail.then(|| "mail.*".to_owned()));
         if version.has_topic {
             entities.push(Entity::Line);
             topics.push("firm.invoiceline.*".to_owned());
         }
-        let mut table = load(db, Some(7)).await?;
+        let mut table = load(db, Some(process.tenant)).await?;
         table.retain(|key, _| entities.contains(&key.0));
         let (events, status) = match process.feed.pull(&self.position, topics, limit).await? {
             Pulled::Reload { position, .. } => {

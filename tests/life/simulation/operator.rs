@@ -4,16 +4,17 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use hare_seaorm::admin::{MissedEvents, OutboxAdmin, WaitOutcome};
-use hare_seaorm::history;
+use hare_seaorm::history::{self, TenantErasureReport};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm_tests::subscriptions::HOUR;
 
 use super::copies::{compare, load};
 use super::receivers::{Owed, stored_events};
-use super::steps::{Consumer, Entity, TOPICS, Write};
+use super::steps::{Consumer, Entity, Step, TOPICS, Write};
 use super::world::{World, is_refused};
 use super::writes::TENANT_DATA;
 use crate::firm::account;
+use crate::tenants::columns_with;
 
 impl World<'_> {
     pub async fn admin_of(&self, who: Consumer) -> Result<OutboxAdmin> {
@@ -95,21 +96,48 @@ impl World<'_> {
         Ok(outcome)
     }
 
-    pub async fn erase_tenant(&mut self) -> Result<()> {
+    pub async fn erase_tenant(&mut self, cancels: bool) -> Result<TenantErasureReport> {
         for id in [0, 2] {
             self.write(0, Write::Delete(Entity::Invoice, id)).await?;
         }
         let before = stored_events(self.t).await;
-        let report = history::erase_tenant(7, &["public"], &self.env.db).await?;
+        let erasure = history::erase_tenant(self.env.setup.tenants[0], &["public"], &self.env.db);
+        let erasure = erasure.shared_topics(["firm.account.*", "mail.*", "hare.disabled"]);
+        let report = match cancels {
+            true => erasure.cancel_scheduled().await?,
+            false => erasure.await?,
+        };
         let after = stored_events(self.t).await;
-        // An erased event is not sent to an endpoint that has missed it.
-        for owed in self.model.debts.of_endpoint() {
+        for owed in &mut self.model.debts.0 {
             let id = &owed.event.id;
-            owed.is_waived |= before.get(id) != after.get(id);
+            // An erased event is not sent to an endpoint that has missed it.
+            let may_be_lost = owed.consumer == Consumer::Endpoint || !after.contains_key(id);
+            owed.is_waived |= may_be_lost && before.get(id) != after.get(id);
         }
-        let mut payloads = after.values().map(|event| event.payload.as_str());
-        let left = payloads.find(|it| report.is_complete() && it.contains(TENANT_DATA));
-        ensure!(left.is_none(), "a complete erasure has left: {left:?}");
+        for (id, event) in &before {
+            let is_foreign = event.payload.as_str().contains(TENANT_DATA[1]);
+            let is_kept = !is_foreign || after.get(id) == Some(event);
+            ensure!(
+                is_kept,
+                "an erasure has changed another tenant's: {event:?}"
+            );
+        }
+        if report.is_complete() {
+            let left = columns_with(self.t, TENANT_DATA[0]).await;
+            ensure!(left.is_empty(), "a complete erasure has left: {left:?}");
+        }
+        Ok(report)
+    }
+
+    /// Erases the tenant of a settled life. Only children without a parent may be left.
+    pub async fn offboard(&mut self) -> Result<()> {
+        let _ = self.erase_tenant(true).await?;
+        self.apply(Step::Flush(0)).await?;
+        let report = self.erase_tenant(true).await?;
+        let is_orphan = |topic: &String| topic == "log.memo" || topic.contains("invoiceline");
+        let is_done =
+            report.undelivered_topics.is_empty() && report.skipped_topics.iter().all(is_orphan);
+        ensure!(is_done, "an erasure does not end: {report:?}");
         Ok(())
     }
 

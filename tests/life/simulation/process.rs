@@ -6,9 +6,10 @@ use anyhow::{Result, anyhow};
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
-    Connection, EntityChange, Error, LiveFeed, OutboxRelay, Start, Subscription, WebhookDelivery,
-    outbox,
+    Connection, CustomEvent, EntityChange, Error, LiveFeed, OutboxMessage, OutboxRelay,
+    ReceivedEvent, Start, Subscription, WebhookDelivery, outbox,
 };
+use serde::{Deserialize, Serialize};
 
 use super::copies::{Row, decode, store};
 use super::receivers::{Consumers, Outside};
@@ -32,6 +33,7 @@ pub struct Process {
     pub relay: OutboxRelay,
     pub feed: LiveFeed,
     pub shares_mail: bool,
+    pub tenant: &'static str,
 }
 
 impl Environment {
@@ -51,6 +53,7 @@ impl Environment {
             relay,
             feed: LiveFeed::new(self.db.clone()),
             shares_mail: self.setup.shares_mail,
+            tenant: self.setup.tenants[0],
         })
     }
 
@@ -73,7 +76,7 @@ impl Environment {
         let ledger = Subscription::with_state("ledger", state, project_ledger)
             .topics(topics[..=usize::from(version.has_topic)].iter().copied())
             .start_at(start(self.setup.backfills_ledger));
-        let reminders = Subscription::with_state("reminders", outside, remind);
+        let reminders = Subscription::with_state("reminders", (outside, self.db.clone()), remind);
         let webhook = self.webhook.clone();
         let endpoint = move |name: &str| {
             Subscription::new(name, webhook.clone()).disable_after(Duration::from_hours(72))
@@ -82,7 +85,7 @@ impl Environment {
             .clock(self.clock.clone())
             .subscribe(accounts.start_at(start(version.has_start_at)))
             .subscribe(ledger)
-            .subscribe(reminders.topics(["public.7.reminder"]))
+            .subscribe(reminders)
             .serve_subscriptions("endpoint-*", endpoint)
     }
 }
@@ -130,8 +133,21 @@ async fn project_ledger(
     })
 }
 
-async fn remind(outside: Outside, event: outbox::Model) -> Result<()> {
+#[derive(Serialize, Deserialize)]
+pub struct Reminder(pub String);
+
+impl CustomEvent for Reminder {
+    const TOPIC: &'static str = "public.{tenant}.reminder";
+}
+
+/// Copies the tenant's data to an event that does not name a tenant.
+async fn remind(
+    (outside, db): (Outside, Connection),
+    event: ReceivedEvent<Reminder>,
+) -> Result<()> {
     handle(&outside, Consumer::Reminders, |state| {
-        state.arrivals.push((Consumer::Reminders, event.id));
-    })
+        state.arrivals.push((Consumer::Reminders, event.event().id));
+    })?;
+    outbox::enqueue(&db, OutboxMessage::new("log.reminded", &event.0)?).await?;
+    Ok(())
 }

@@ -33,6 +33,8 @@ pub struct Setup {
     pub has_typo: bool,
     /// Whether the client and the endpoint also take `mail.*`.
     pub shares_mail: bool,
+    /// The tenant of the client and the endpoint, and another one.
+    pub tenants: [&'static str; 2],
 }
 
 /// What the code of a process has.
@@ -95,8 +97,10 @@ pub enum Write {
     Move(i32, Option<&'static str>),
     Delete(Entity, i32),
     Mail,
-    /// A custom event of tenant 7, with the key of this invoice.
-    Notice(i32),
+    /// A public event of the first tenant, with the key of this invoice.
+    Notice(i32, TenantFrom),
+    /// An event without a tenant, with the key of this invoice if it exists.
+    Memo(i32),
     Remind {
         key: i32,
         days: u32,
@@ -105,6 +109,14 @@ pub enum Write {
     CancelReminder(i32),
     /// A backfill of invoices for all consumers.
     Snapshots,
+}
+
+/// How a custom event gets its tenant.
+#[derive(Debug, Clone, Copy)]
+pub enum TenantFrom {
+    Message,
+    Request,
+    TenantTopics,
 }
 
 /// A `usize` is the number of a process.
@@ -130,7 +142,9 @@ pub enum Step {
     Backfill(Consumer),
     CancelBackfill(Consumer),
     Wait(Consumer),
-    EraseTenant,
+    EraseTenant {
+        cancels: bool,
+    },
     EraseAccount(i32),
     Dump,
     Restore {
@@ -164,6 +178,7 @@ pub fn generate(seed: u64) -> (Setup, Vec<Step>) {
         backfills_ledger: random.random_bool(0.7),
         has_typo: random.random_bool(0.1),
         shares_mail: random.random_bool(0.3),
+        tenants: pick(random, &[["7", "8"], ["shop.example", "shop"], ["é", "7"]]),
     };
     // Each life leaves out some themes, so that the others meet more often.
     let mut themes: Vec<Theme> = vec![write, write, write, write, write, routine, routine, routine];
@@ -186,15 +201,17 @@ fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
 }
 
 fn write(random: &mut StdRng, process: usize) -> Vec<Step> {
+    use TenantFrom::{Message, Request, TenantTopics};
     let id = random.random_range(0..IDS);
     let entity = pick(random, &[Entity::Account, Entity::Invoice, Entity::Line]);
     let id = id.min(random.random_range(0..IDS)); // some rows are busier
-    let write = match random.random_range(0..24) {
+    let write = match random.random_range(0..27) {
         0..9 => Write::Save(entity, id),
         9..13 => Write::Move(id, pick(random, &[Some("east"), Some("west"), None])),
         13..15 => Write::Delete(entity, id),
         15..18 => Write::Mail,
-        18 => Write::Notice(id),
+        18 | 23 => Write::Notice(id, pick(random, &[Message, Request, TenantTopics])),
+        24 | 25 => Write::Memo(id),
         19..22 => Write::Remind {
             key: id,
             days: pick(random, &[1, 3, 10]),
@@ -277,6 +294,10 @@ fn restore(random: &mut StdRng, process: usize) -> Vec<Step> {
 
 fn erase(random: &mut StdRng, process: usize) -> Vec<Step> {
     let id = random.random_range(0..IDS);
-    let step = pick(random, &[Step::EraseTenant, Step::EraseAccount(id)]);
+    let cancels = random.random();
+    let step = pick(
+        random,
+        &[Step::EraseTenant { cancels }, Step::EraseAccount(id)],
+    );
     vec![step, Step::Flush(process), step]
 }

@@ -8,7 +8,7 @@ use hare_seaorm::admin::{OutboxAdmin, WaitOutcome};
 use hare_seaorm::capture::tenant_topics;
 use hare_seaorm::feed::PullStatus;
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{Connection, Error};
+use hare_seaorm::{Connection, Error, TenantTopics};
 use hare_seaorm_tests::TestDb;
 use hare_seaorm_tests::backup::Backup;
 use hare_seaorm_tests::subscriptions::HOUR;
@@ -91,8 +91,8 @@ impl<'t> World<'t> {
             let process = world.start(setup.version).await?;
             world.processes.push(process);
         }
-        let mut topics = tenant_topics::<invoice::Entity>(7)?;
-        topics.push("public.7.*".to_owned());
+        let mut topics = tenant_topics::<invoice::Entity>(setup.tenants[0])?;
+        topics.extend(TenantTopics::new("public", setup.tenants[0])?.patterns(["*"])?);
         topics.extend(setup.shares_mail.then(|| "mail.*".to_owned()));
         let endpoint = world.admin.create_subscription(Consumer::Endpoint.name());
         endpoint.topics(topics).await?;
@@ -116,7 +116,7 @@ impl<'t> World<'t> {
             Step::Backfill(who) => self.backfill(who).await?,
             Step::CancelBackfill(who) => drop(self.admin.cancel_backfill(who.name()).await?),
             Step::Wait(who) => drop(self.wait(who).await?),
-            Step::EraseTenant => self.erase_tenant().await?,
+            Step::EraseTenant { cancels } => drop(self.erase_tenant(cancels).await?),
             Step::EraseAccount(id) => self.erase_account(id).await?,
             Step::Dump => {
                 self.backup.renew().await;
@@ -232,7 +232,7 @@ impl<'t> World<'t> {
         self.model.debts.require_all_arrived()?;
         for _ in 0..3 {
             if self.pull(0, 1000).await? != PullStatus::More {
-                return Ok(());
+                return self.offboard().await;
             }
         }
         bail!("the client does not settle")

@@ -90,6 +90,25 @@ async fn an_allow_list_must_name_the_ordering_key() {
 }
 
 #[tokio::test]
+async fn an_allow_list_must_name_the_tenant() {
+    const HEADER: &str = "hare-outbox-tenant";
+    let receiver = Receiver::new().await;
+    let all = WebhookDelivery::new(receiver.url("/"));
+    let sent = with_headers(json!({HEADER: "7", "hare-outbox-tenant-at": "5"}));
+    let only = |name| all.clone().forward_headers([name]);
+    for (delivery, tenant) in [
+        (only("traceparent"), None),
+        (only(HEADER), Some("7")),
+        (all.clone(), Some("7")),
+    ] {
+        send(&delivery, &sent).await;
+        let request = receiver.next().await;
+        assert_eq!(request.event.header(HEADER), tenant);
+        assert_eq!(request.event.header("hare-outbox-tenant-at"), None);
+    }
+}
+
+#[tokio::test]
 async fn the_list_of_an_enclosing_receiver_must_name_the_ordering_key() {
     const HEADER: &str = "hare-outbox-ordering-key";
     let receiver = Receiver::new().await;

@@ -39,8 +39,8 @@ Examples:
 
 const ERASE_TENANT_EXAMPLES: &str = "\
 Examples:
-  hare-outbox erase-tenant 7 --field tenant_id --dry-run
-  hare-outbox erase-tenant 7 --field tenant_id --namespace public --yes";
+  hare-outbox erase-tenant 7 --dry-run
+  hare-outbox erase-tenant 7 --shared 'shop.plan.*' --cancel-scheduled --yes";
 
 const SUBSCRIPTION_EXAMPLES: &str = "\
 Examples:
@@ -190,12 +190,12 @@ pub(crate) enum Command {
     Cleanup(CleanupOptions),
     /// Permanently erase a tenant's delivered events and its history
     ///
-    /// It erases the changes that have the tenant in --field or in a topic of the default template,
-    /// and the custom events of each --namespace. They lose their payloads, headers, keys and
-    /// failed attempts. Run it for each outbox.
+    /// It erases the events that have the tenant in their header, in --field or in a --namespace,
+    /// and those that share the ordering key of its rows. They lose their payloads, headers, keys
+    /// and failed attempts. Run it for each outbox.
     ///
-    /// Undelivered events and dead letters are left as they are, and the exit status is then 1. The
-    /// command can be interrupted and repeated.
+    /// The exit status is 1 if undelivered events, dead letters or custom columns remain, or events
+    /// without a tenant whose topics are not --shared. The command can be interrupted and repeated.
     #[command(after_help = ERASE_TENANT_EXAMPLES)]
     EraseTenant(EraseTenantOptions),
     /// Serve the web dashboard
@@ -280,13 +280,26 @@ pub(crate) struct EraseTenantOptions {
     #[arg(value_parser = parse_name, allow_negative_numbers = true)]
     pub(crate) tenant: String,
     /// Name of the tenant's field in entities, or of its column in a custom outbox; repeatable
-    #[arg(long = "field", value_name = "NAME", required = true)]
+    #[arg(long = "field", value_name = "NAME")]
     #[arg(value_delimiter = ',', value_parser = parse_name)]
     pub(crate) fields: Vec<String>,
     /// Namespace of custom events, such as `public` for `public.7.invoice.paid`; repeatable
     #[arg(long = "namespace", value_name = "NAME")]
     #[arg(value_delimiter = ',', value_parser = parse_name)]
     pub(crate) namespaces: Vec<String>,
+    /// Topic, or prefix followed by `*`, that holds no tenant's data; repeatable
+    #[arg(long = "shared", value_name = "PATTERN")]
+    pub(crate) shared_topics: Vec<String>,
+    /// Custom outbox column that holds no tenant's data, or that you clear yourself; repeatable
+    #[arg(long = "keep-column", value_name = "NAME")]
+    #[arg(value_delimiter = ',', value_parser = parse_name)]
+    pub(crate) kept_columns: Vec<String>,
+    /// Also cancel the tenant's scheduled events
+    #[arg(long)]
+    pub(crate) cancel_scheduled: bool,
+    /// Also delete the tenant's dead letters
+    #[arg(long)]
+    pub(crate) delete_dead_letters: bool,
     /// Count the events without erasing them
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -401,6 +414,10 @@ pub(crate) enum SubscriptionCommand {
     Backfill {
         /// Subscription name
         name: String,
+        /// Send only the rows of this tenant
+        #[arg(long, value_name = "ID", value_parser = parse_name, allow_negative_numbers = true)]
+        #[arg(conflicts_with_all = ["cancel", "dismiss"])]
+        tenant: Option<String>,
         /// End an unfinished backfill instead; its written snapshots are still delivered
         #[arg(long)]
         cancel: bool,

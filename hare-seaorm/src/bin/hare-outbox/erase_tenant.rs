@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hare_seaorm::__private::erase_tenant;
 use hare_seaorm::admin::OutboxAdmin;
-use hare_seaorm::history::TenantErasureReport;
+use hare_seaorm::history::{EraseTenant, TenantErasureReport};
 
 use crate::arguments::EraseTenantOptions;
 use crate::errors::BoxError;
@@ -24,20 +24,37 @@ pub(crate) async fn run(
     options: &EraseTenantOptions,
 ) -> Result<Outcome, BoxError> {
     let namespaces = Vec::from_iter(options.namespaces.iter().map(String::as_str));
-    let fields = Vec::from_iter(options.fields.iter().map(String::as_str));
-    let tenant = &options.tenant;
-    let counting = erase_tenant(admin, tenant, &namespaces, &fields, None);
+    let (tenant, fields) = (&options.tenant, &options.fields);
+    let counting = erase_tenant(
+        admin,
+        tenant,
+        &namespaces,
+        fields,
+        |it| configure(it, options),
+        None,
+    );
     let mut report = with_progress(&spinner("Counting events"), counting).await?;
     let expected = report.outbox_events + report.history_events;
-    if expected == 0 && report.is_complete() {
+    let discarded = [
+        (
+            options.cancel_scheduled && report.undelivered > 0,
+            ", and its scheduled events",
+        ),
+        (
+            options.delete_dead_letters && report.dead_letters > 0,
+            ", and its dead letters",
+        ),
+    ];
+    let discarded = String::from_iter(discarded.iter().filter(|it| it.0).map(|it| it.1));
+    if expected == 0 && report.undelivered_topics.is_empty() {
         write_stderr(&format!(
             "warning: the tenant `{}` has no events to erase; ids are case-sensitive\n",
             sanitize(&options.tenant)
         ));
-    } else if expected > 0 && !options.dry_run {
+    } else if (expected > 0 || !discarded.is_empty()) && !options.dry_run {
         if !options.yes {
             note("Topics", &report.topics);
-            if !confirm_deletion(&format!("the contents of {}", describe(&report)))? {
+            if !confirm_deletion(&format!("the contents of {}{discarded}", describe(&report)))? {
                 return Ok(Outcome::Unsuccessful);
             }
         }
@@ -47,7 +64,14 @@ pub(crate) async fn run(
             bar.set_message(format!("Erased {erased} of {expected} events"));
         };
         let progress = Some((expected, on_progress));
-        let erasure = erase_tenant(admin, tenant, &namespaces, &fields, progress);
+        let erasure = erase_tenant(
+            admin,
+            tenant,
+            &namespaces,
+            fields,
+            |it| configure(it, options),
+            progress,
+        );
         report = with_progress(&bar, erasure).await?;
     }
     if output.json {
@@ -61,22 +85,41 @@ pub(crate) async fn run(
         output.print_line(&format!("Erased {}", describe(&report)))?;
     }
     note(
-        "note: these custom columns keep their values",
+        "Not erased: these custom columns; clear them, or pass --keep-column",
         &report.remaining_columns,
     );
     note(
-        "note: if these topics are the tenant's, pass their --namespace or --field",
+        "Not erased: events of these topics; pass their --namespace or --field, or --shared",
         &report.skipped_topics,
     );
     if report.is_complete() {
         return Ok(Outcome::Success);
     }
+    if report.undelivered_topics.is_empty() {
+        return Ok(Outcome::Unsuccessful);
+    }
     let undelivered = counted(report.undelivered as u64, "undelivered event");
     let dead_letters = counted(report.dead_letters as u64, "dead letter");
     let heading = format!("Not erased: {undelivered} and {dead_letters}, with the topics");
     note(&heading, &report.undelivered_topics);
-    write_stderr("hint: deliver, cancel or delete them, and run the command again\n");
+    write_stderr(
+        "hint: run it again once they are delivered, or add --cancel-scheduled or \
+         --delete-dead-letters\n",
+    );
     Ok(Outcome::Unsuccessful)
+}
+
+fn configure<'a>(erasure: EraseTenant<'a>, options: &EraseTenantOptions) -> EraseTenant<'a> {
+    let mut erasure = erasure
+        .shared_topics(&options.shared_topics)
+        .keep_columns(&options.kept_columns);
+    if options.cancel_scheduled {
+        erasure = erasure.cancel_scheduled();
+    }
+    if options.delete_dead_letters {
+        erasure = erasure.delete_dead_letters();
+    }
+    erasure
 }
 
 fn describe(report: &TenantErasureReport) -> String {

@@ -45,9 +45,13 @@ impl Subscriptions<'_> {
             SubscriptionCommand::CatchUp(options) => self.catch_up(options).await,
             SubscriptionCommand::Backfill {
                 name,
+                tenant,
                 cancel,
                 dismiss,
-            } => self.backfill(name, *cancel, *dismiss).await,
+            } => {
+                self.backfill(name, tenant.as_deref(), *cancel, *dismiss)
+                    .await
+            }
             SubscriptionCommand::Enable {
                 name,
                 send_missed,
@@ -211,9 +215,19 @@ impl Subscriptions<'_> {
         Ok(Outcome::Success)
     }
 
-    async fn backfill(&self, name: &str, cancel: bool, dismiss: bool) -> CommandResult {
+    async fn backfill(
+        &self,
+        name: &str,
+        tenant: Option<&str>,
+        cancel: bool,
+        dismiss: bool,
+    ) -> CommandResult {
         let (backfill, result) = if !cancel && !dismiss {
-            self.admin.backfill_subscription(name).await?;
+            let request = self.admin.backfill_subscription(name);
+            match tenant {
+                Some(tenant) => request.tenant(tenant).await?,
+                None => request.await?,
+            }
             ("requested", "is `starting` until a relay has backfilled it")
         } else if dismiss && self.admin.dismiss_backfill(name).await? {
             ("dismissed", "no longer reports its cancelled backfill")

@@ -3,7 +3,7 @@
 use sea_orm::sea_query::ArrayType;
 
 use crate::capture::data::{AnyEntity, Code, Piece};
-use crate::capture::event::tenant::is_separator;
+use crate::event::tenant::is_separator;
 
 /// Removes `{tenant}` from `template`, with the separator after it, or else the one before it.
 pub(crate) fn without_tenant(template: &[Piece]) -> Vec<Piece> {

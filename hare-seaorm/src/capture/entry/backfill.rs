@@ -11,7 +11,7 @@ use derive_where::derive_where;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sea_orm::sea_query::{FromValueTuple, IntoCondition, IntoValueTuple};
-use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait};
+use sea_orm::{Condition, ConnectionTrait, DbErr, EntityTrait, PrimaryKeyTrait, Value};
 use tokio::time::{Instant, sleep_until};
 
 use crate::capture::data::key::{Key, value_tuple};
@@ -23,10 +23,12 @@ use crate::capture::engine::find::keys::MAX_CHUNK_ROWS;
 use crate::capture::engine::find::paging::{Cursor, Page, Pager};
 use crate::capture::engine::route;
 use crate::capture::engine::snapshot::{BackfillSpec, emit_snapshots};
+use crate::capture::event::tenant::{is_one_of, parse_text};
 use crate::connection::reservation::Reserve;
 use crate::connection::{Conn, Kind, unknown_connection};
 use crate::error::{Error, is_denied};
-use crate::event::DEFAULT_MEMORY_BUDGET;
+use crate::event::topics::quote;
+use crate::event::{DEFAULT_MEMORY_BUDGET, tenant};
 use crate::outbox::{self, check_key};
 use crate::store::check::sequence::{has_several_writers, is_interleaved};
 use crate::store::sql::table::TableNames;
@@ -106,7 +108,8 @@ type PrimaryKeyOf<E> = <<E as EntityTrait>::PrimaryKey as PrimaryKeyTrait>::Valu
 /// - [`Error::Unsupported`] if [`without_history`](Backfill::without_history) is set, and the
 ///   entity's outbox is `hare_history`.
 /// - [`Error::Validation`] if the topic is empty, is longer than 255 characters or contains NUL.
-/// - [`Error::Validation`] if the memory budget is 0.
+/// - [`Error::Validation`] if the memory budget is 0, or if the [`tenant`](Backfill::tenant) is not
+///   one that the entity can have.
 /// - The database's error if a statement fails.
 ///
 /// Batches that were committed before the error remain in the outbox.
@@ -125,6 +128,7 @@ pub fn backfill<E: CapturedEntity>(db: &impl ConnectionTrait) -> Backfill<'_, E>
     Backfill {
         conn: Conn::new(db).with_reserve(Reserve::DEFAULT),
         scan: TableScan::new(E::captured()),
+        tenant: None,
         on_progress: Box::new(|_| {}),
     }
 }
@@ -153,6 +157,7 @@ type ProgressCallback<'c, E> = Box<dyn FnMut(&Progress<E>) + Send + 'c>;
 pub struct Backfill<'c, E: CapturedEntity> {
     conn: Conn<'c>,
     scan: TableScan,
+    tenant: Option<Value>,
     on_progress: ProgressCallback<'c, E>,
 }
 
@@ -160,6 +165,12 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
     /// Emits only the rows that match `condition`. Multiple filters are combined with `AND`.
     pub fn filter(mut self, condition: impl IntoCondition) -> Self {
         self.scan.spec.condition = self.scan.spec.condition.add(condition.into_condition());
+        self
+    }
+
+    /// Emits only the rows of one tenant, and locks no others. The entity must have a tenant.
+    pub fn tenant(mut self, tenant: impl Into<Value>) -> Self {
+        self.tenant = Some(tenant.into());
         self
     }
 
@@ -260,7 +271,10 @@ impl<'c, E: CapturedEntity> Backfill<'c, E> {
         self
     }
 
-    async fn run(self) -> Result<u64, DbErr> {
+    async fn run(mut self) -> Result<u64, DbErr> {
+        if let Some(tenant) = self.tenant.take() {
+            self = self.filter(rows_of_tenant(E::captured(), &tenant)?);
+        }
         let mut on_progress = self.on_progress;
         let mut on_batch = |rows: u64, emitted: Emitted| {
             // The key is only absent if no callback is set.
@@ -334,6 +348,25 @@ impl<E: CapturedEntity> Progress<E> {
         position.set_current(E::captured(), &self.emitted);
         position.to_text()
     }
+}
+
+/// Returns the condition for the rows of `tenant`, or an error if `entity` cannot have that tenant.
+fn rows_of_tenant(entity: &AnyEntity, tenant: &Value) -> Result<Condition, Error> {
+    let text = tenant::required(tenant)?;
+    let reason = match entity.tenant() {
+        Some(column) if parse_text(column, &text).is_some() => {
+            return Ok(is_one_of(column, [Some(text)]));
+        }
+        Some(column) => format!(
+            "`{}` cannot hold it; pass a value of that type",
+            column.field
+        ),
+        None => format!("`{entity}` has no tenant; mark its field, or use `filter`"),
+    };
+    Err(Error::validation(
+        format!("the tenant {}", quote(&text)),
+        reason,
+    ))
 }
 
 /// The backfill of one table, without the entity's Rust type.

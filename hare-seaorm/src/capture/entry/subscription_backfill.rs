@@ -24,11 +24,13 @@ use crate::capture::engine::checkpoint::Checkpoint;
 use crate::capture::engine::find::paging::Pager;
 use crate::capture::event::envelope::SNAPSHOT;
 use crate::capture::event::routing::{tenant_in, topic_of, topic_parts};
+use crate::capture::event::tenant::{is_one_of, parse_text};
 use crate::capture::schema::registry;
 use crate::connection::{Conn, Extension};
 use crate::error::{ConfigError, Error, is_unknown_table};
 use crate::event::backfills::Backfills;
 use crate::event::subscription::{Start, StoredSubscription};
+use crate::event::tenant::{from_segment, is_separator, segment_between};
 use crate::event::topics::{TopicFilter, TopicPattern, coverage};
 use crate::store::Store;
 use crate::store::check::citus::prepared_transactions;
@@ -100,11 +102,11 @@ pub(crate) fn position_for(outbox: &TableName, labels: &BTreeSet<String>) -> Str
 /// It resumes from the saved position, and awaits `after_batch` after each committed batch. `token`
 /// must hold the lease on the subscription's start. Returns the final position, for
 /// [`Store::finish_start`]. An entity whose table does not exist is skipped, because a program can
-/// have entities for several databases.
+/// have entities for several databases. `tenants` restricts the backfill to the rows of these.
 ///
 /// # Errors
-/// Returns [`Error::Config`] if none of the tables exists. Otherwise fails as a
-/// [backfill](super::backfill::backfill) does. The caller must check for a [`problem`] first.
+/// Returns [`Error::Config`] if none of the tables exists, or can have `tenants`. Otherwise fails
+/// as a [backfill](super::backfill::backfill) does. The caller must check for a [`problem`] first.
 ///
 /// # Cancel safety
 /// If cancelled, another call may repeat the last batch.
@@ -112,13 +114,21 @@ pub(crate) async fn run<'f>(
     store: &Store,
     outbox: &TableName,
     topics: &TopicFilter,
+    tenants: Option<&BTreeSet<String>>,
     subscription_id: i64,
     token: Uuid,
     after_batch: &(dyn Fn() -> BoxFuture<'f, ()> + Sync),
 ) -> Result<String, Error> {
     let conn = store.conn();
     let backfill_error = |source| Error::database("backfilling a subscription", source);
-    let entities = matching_entities(outbox, topics);
+    let mut entities = matching_entities(outbox, topics);
+    if let Some(tenants) = tenants {
+        let fits = |column| tenants.iter().any(|it| parse_text(column, it).is_some());
+        entities.retain(|entity| entity.tenant().is_some_and(fits));
+        let problem = "no entity of the subscription can have the backfill's tenant: cancel the \
+                       backfill, and dismiss it";
+        ConfigError::check(entities.is_empty().then(|| problem.to_owned()))?;
+    }
     let entities = parents_first(conn, entities).await;
     let entities = entities.map_err(backfill_error)?;
     wait_for_prepared_rows(conn).await?;
@@ -135,6 +145,12 @@ pub(crate) async fn run<'f>(
         }
         let mut scan = TableScan::new(entity);
         scan.emitted = checkpoint.position().emitted(entity);
+        if let Some(column) = entity.tenant() {
+            let requested = tenants.map(|it| it.iter().cloned().map(Some).collect());
+            for tenants in requested.into_iter().chain(named_tenants(entity, topics)) {
+                scan.spec.condition = scan.spec.condition.add(is_one_of(column, tenants));
+            }
+        }
         scan.spec.checkpoint = Some(Arc::clone(&checkpoint));
         scan.spec.snapshot.recipient = Some(Recipient {
             subscription_id,
@@ -218,6 +234,28 @@ fn matching_entities(outbox: &TableName, topics: &TopicFilter) -> Vec<&'static A
 /// Returns the topic of the entity's snapshots, or `None` if a function computes it for each row.
 fn snapshot_topic(entity: &AnyEntity) -> Option<String> {
     (!entity.computes_topics()).then(|| topic_of(entity, &entity.label, SNAPSHOT, "{tenant}"))
+}
+
+/// Returns the tenants whose snapshots of `entity` can match `topics`, or `None` if any can.
+fn named_tenants(entity: &AnyEntity, topics: &TopicFilter) -> Option<BTreeSet<Option<String>>> {
+    let (start, end) = topic_parts(entity, &entity.label, SNAPSHOT);
+    let (end, mut tenants) = (end?, BTreeSet::new());
+    for pattern in topics.included.as_ref()? {
+        let segment = match pattern {
+            TopicPattern::Name(topic) => segment_between(topic, &start, &end),
+            TopicPattern::Prefix(prefix) if start.starts_with(prefix) => return None,
+            TopicPattern::Prefix(prefix) => match prefix.strip_prefix(&start) {
+                // A prefix without a separator leaves the end of the tenant open.
+                Some(rest) => {
+                    let (part, _) = rest.split_once(is_separator)?;
+                    part.strip_suffix(end.split(is_separator).next()?)
+                }
+                None => None,
+            },
+        };
+        tenants.extend(segment.map(from_segment));
+    }
+    Some(tenants)
 }
 
 fn may_match(entity: &AnyEntity, topics: &TopicFilter) -> bool {

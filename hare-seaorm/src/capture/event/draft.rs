@@ -4,8 +4,10 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::cloud_events::CloudEvent;
+use super::routing::tenant_position;
 use crate::capture::data::{AnyChange, EnvelopeForm, RowChange};
 use crate::error::Error;
+use crate::event::tenant;
 use crate::store::write::insert::NewEvent;
 
 /// An event that the entity's `extend` function can still modify.
@@ -18,6 +20,9 @@ pub(crate) struct Draft {
     pub(crate) event: NewEvent,
     /// The wrapper's attributes, if the entity's payloads are CloudEvents.
     cloud_event: Option<CloudEvent>,
+    /// The values of the tenant's headers. They are added last, because `extend` replaces the rest.
+    tenant: Option<String>,
+    tenant_position: Option<usize>,
 }
 
 impl Draft {
@@ -26,6 +31,8 @@ impl Draft {
     /// # Errors
     /// Returns [`Error::Validation`] if the CloudEvent exceeds the maximum JSON nesting depth.
     pub(crate) fn finish(mut self) -> Result<NewEvent, Error> {
+        let (tenant, position) = (self.tenant.as_deref(), self.tenant_position);
+        tenant::stamp(&mut self.event.headers, tenant, position);
         if let Some(cloud_event) = &self.cloud_event {
             cloud_event.wrap(&mut self.event)?;
         }
@@ -69,6 +76,15 @@ impl RowChange<'_> {
                 occurred_at,
             }),
         };
-        Ok(Draft { event, cloud_event })
+        let tenant = self.tenant().as_ref().map(tenant::of_column).transpose()?;
+        let has_own_topic = self.snapshot.is_none_or(|it| it.topic.is_none());
+        let tenant_position = (self.entity.has_tenant_topics() && has_own_topic)
+            .then(|| tenant_position(self.entity, self.operation_text()));
+        Ok(Draft {
+            event,
+            cloud_event,
+            tenant: tenant.flatten(),
+            tenant_position: tenant_position.flatten(),
+        })
     }
 }

@@ -49,7 +49,8 @@ pub(crate) fn key_change_error(entity: &AnyEntity, column: &Column) -> Error {
     if entity.tenant_index == Some(column.index) {
         let reason = format!(
             "it changes `{}`, so its event would show one tenant the row of another; to move a \
-             row, delete it and insert it again in one transaction",
+             row, delete it and insert it again in one transaction; if a foreign key has changed \
+             it, give that `ON DELETE CASCADE` or `RESTRICT`",
             column.field
         );
         return Error::validation(format!("an update of `{entity}`"), reason);

@@ -9,18 +9,16 @@
 //!
 //! `engine/single_statement/key_text.rs` builds the same texts in SQL. Change both together.
 
-use std::fmt::Display;
-
 use itertools::Itertools;
 use sea_orm::Value;
 use sha2::{Digest, Sha256};
 
 use super::envelope::SNAPSHOT;
-use super::tenant::{NO_TENANT, is_separator, segment};
 use crate::capture::data::{AnyChange, AnyEntity, Column, Key, Piece, Row, RowChange};
 use crate::error::Error;
+use crate::event::tenant::{NO_TENANT, is_separator, of_column, segment, segment_between};
 use crate::event::topics::{TopicPattern, quote};
-use crate::json::write_value;
+use crate::json::{nullable_text, value_text};
 use crate::outbox::{MAX_KEY_CHARS, check_key};
 
 /// A row's own ordering key, `{label}:{pk}`. The copies in `hare_history` have it, and so does an
@@ -98,7 +96,7 @@ impl RowChange<'_> {
             return Ok(topic_of(entity, &entity.label, operation, NO_TENANT));
         };
         let tenant = tenant.ok_or_else(|| unread_field_error(entity, column.field))?;
-        let segment = segment(nullable_text(tenant, "the tenant")?.as_deref());
+        let segment = segment(of_column(tenant)?.as_deref());
         let topic = topic_of(entity, &entity.label, operation, &segment);
         check_length("the topic with the row's tenant", topic)
     }
@@ -155,7 +153,7 @@ impl RowChange<'_> {
     }
 
     /// Returns the text of the `{operation}` placeholder, such as `updated` or `snapshot`.
-    fn operation_text(&self) -> &'static str {
+    pub(super) fn operation_text(&self) -> &'static str {
         if self.snapshot.is_some() {
             SNAPSHOT
         } else {
@@ -185,13 +183,6 @@ pub(super) fn column_text(
     let row = row.ok_or_else(|| unread_field_error(entity, column.field))?;
     let value = row.checked_value(column)?;
     nullable_text(&value, format_args!("the column `{}`", column.field))
-}
-
-/// Like [`value_text`], but returns `None` for NULL.
-pub(crate) fn nullable_text(value: &Value, what: impl Display) -> Result<Option<String>, Error> {
-    (*value != value.as_null())
-        .then(|| value_text(value, what))
-        .transpose()
 }
 
 fn unread_field_error(entity: &AnyEntity, field: &str) -> Error {
@@ -267,9 +258,17 @@ pub(crate) fn tenant_in<'t>(entity: &AnyEntity, topic: &'t str) -> Option<&'t st
     let mut topics = labels.flat_map(|label| OPERATION_TEXTS.map(|op| (label, op)));
     topics.find_map(|(label, operation)| {
         let (start, end) = topic_parts(entity, label, operation);
-        let tenant = topic.strip_prefix(&start)?.strip_suffix(&end?)?;
-        (!tenant.contains(is_separator)).then_some(tenant)
+        segment_between(topic, &start, &end?)
     })
+}
+
+/// Returns the value of the [position header](crate::event::tenant::POSITION_HEADER) for the
+/// entity's topic of `operation`, if it needs one.
+pub(crate) fn tenant_position(entity: &AnyEntity, operation: &str) -> Option<usize> {
+    let (start, end) = topic_parts(entity, &entity.label, operation);
+    let is_default = end?.strip_prefix('.') == Some(operation)
+        && start.strip_suffix('.') == Some(&entity.label.to_lowercase());
+    (!is_default).then_some(start.len())
 }
 
 /// Returns the ordering key that `history` searches for to find the events of one row.
@@ -334,20 +333,6 @@ fn split_label<'l>(current_app: &'l str, label: &'l str) -> (&'l str, &'l str) {
         Some(name) => (current_app, name),
         None => label.rsplit_once('.').unwrap_or((current_app, label)),
     }
-}
-
-/// Formats a value as JSON, except that a string is not quoted or escaped. `what` describes the
-/// value in an error message.
-pub(crate) fn value_text(value: &Value, what: impl Display) -> Result<String, Error> {
-    if let Value::String(Some(text)) = value {
-        return Ok(text.clone());
-    }
-    let mut json = String::new();
-    write_value(&mut json, value).map_err(|error| error.into_validation(what.to_string()))?;
-    if json.starts_with('"') {
-        json = serde_json::from_str(&json).unwrap_or(json);
-    }
-    Ok(json)
 }
 
 /// Returns the topic or ordering key `text` unchanged, or [`Error::Validation`] if it is empty or

@@ -1,47 +1,43 @@
-//! Writes a row's tenant into a topic, and reads it back.
+//! Reads the tenant of a change, and selects a tenant's rows.
 //!
 //! Invariant: an event with a tenant's topic contains only rows of that tenant. Different tenants
-//! have different topics, and the tenant is a [fixed column](AnyEntity::fixed_columns).
-//! `engine/single_statement/key_text.rs` builds the same topics in SQL. Tested in
+//! have different topics, and the tenant is a [fixed column](AnyEntity::fixed_columns). Tested in
 //! `tests/capture/tenants.rs` and `tests/triggers/tenant_topics.rs`.
 
 use std::any::type_name;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use sea_orm::Value;
-use sea_orm::sea_query::ValueType;
+use sea_orm::sea_query::{ExprTrait, ValueType};
+use sea_orm::{Condition, Value};
 
 use crate::capture::data::{AnyEntity, Column, RowChange, value_from_json};
 use crate::error::Error;
-use crate::json::write_string;
+use crate::event::tenant::{from_segment, to_value};
 
-/// The *segment* of a row whose tenant is NULL. No tenant has it, because `~` is encoded.
-pub(crate) const NO_TENANT: &str = "~none";
-
-/// Returns the text of `{tenant}`, which contains no separator and no wildcard. `tenant` is the
-/// value's text, or `None` for NULL.
-pub(crate) fn segment(tenant: Option<&str>) -> String {
-    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
-    tenant.map_or_else(
-        || NO_TENANT.to_owned(),
-        |text| utf8_percent_encode(text, ENCODED).to_string(),
-    )
-}
-
-/// Returns true if no segment contains `character`.
-pub(crate) fn is_separator(character: char) -> bool {
-    !character.is_ascii_alphanumeric() && !"-_%~".contains(character)
+/// Returns the value of `column` that has this text, if it fits the field.
+pub(crate) fn parse_text(column: &Column, text: &str) -> Option<Value> {
+    to_value(text, &column.kind.as_ref()?.element)
 }
 
 /// Returns the value of the tenant's `column` that `segment` stands for, if it fits the field.
 pub(crate) fn parse_segment(column: &Column, segment: &str) -> Option<Value> {
-    if segment == NO_TENANT {
-        return value_from_json(column, "null", true);
+    match from_segment(segment) {
+        Some(text) => parse_text(column, &text),
+        None => value_from_json(column, "null", true),
     }
-    let text = percent_decode_str(segment).decode_utf8().ok()?;
-    let mut string = String::new();
-    write_string(&mut string, &text);
-    value_from_json(column, &string, false).or_else(|| value_from_json(column, &text, false))
+}
+
+/// Returns the condition that the tenant's `column` has one of `tenants`. `None` is NULL.
+pub(crate) fn is_one_of(
+    column: &Column,
+    tenants: impl IntoIterator<Item = Option<String>>,
+) -> Condition {
+    let tenants = Vec::from_iter(tenants);
+    let values = tenants.iter().flatten();
+    let values = values.filter_map(|text| Some(column.value_expr(parse_text(column, text)?)));
+    let is_null = tenants.contains(&None).then(|| column.expr().is_null());
+    Condition::any()
+        .add(column.expr().is_in(values))
+        .add_option(is_null)
 }
 
 /// Converts the tenant of a change of `entity` to the caller's type. `value` is `None` if the
@@ -72,29 +68,5 @@ impl RowChange<'_> {
     /// Returns the row's tenant, or `None` if the entity has none or the row was not read.
     pub(crate) fn tenant(&self) -> Option<Value> {
         Some(self.after.or(self.before)?.get(self.entity.tenant()?))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_tenant_is_one_segment_that_no_other_tenant_has() {
-        for (tenant, expected) in [
-            ("-7", "-7"),
-            ("Acme_1", "Acme_1"),
-            ("a.b", "a%2Eb"),
-            ("a%2Eb", "a%252Eb"),
-            ("*?", "%2A%3F"),
-            ("é ", "%C3%A9%20"),
-            ("", ""),
-            ("null", "null"),
-            ("~none", "%7Enone"),
-        ] {
-            assert_eq!(segment(Some(tenant)), expected);
-            assert!(!expected.contains(is_separator));
-        }
-        assert_eq!(segment(None), "~none");
     }
 }

@@ -3,16 +3,20 @@
 //! Invariant: no topic or pattern of one tenant matches a topic of another in the same namespace.
 //! Tested below, and in `tests/capture/tenants.rs`.
 
+use std::ops::Range;
+use std::sync::LazyLock;
+
 use itertools::Itertools;
 use sea_orm::Value;
 
 use super::registration;
 use crate::capture::data::{AnyEntity, Code};
 use crate::capture::declaration::CapturedEntity;
-use crate::capture::event::routing::{nullable_text, topics_for_label};
-use crate::capture::event::tenant::segment;
+use crate::capture::event::routing::{OPERATION_TEXTS, topic_parts, topics_for_label};
 use crate::error::Error;
+use crate::event::tenant::{self, segment, segment_between};
 use crate::event::topics::{TopicPattern, quote};
+use crate::json::nullable_text;
 
 /// Returns the topics of one tenant's changes of the entity `E`: those of inserts, updates, deletes
 /// and snapshots, also under its former labels.
@@ -44,8 +48,8 @@ use crate::event::topics::{TopicPattern, quote};
 ///
 /// # Errors
 ///
-/// Returns [`Error::Validation`] if `tenant` is NULL, or if the entity's topics have no `{tenant}`.
-/// Returns [`Error::Config`] if its capture options are invalid.
+/// Returns [`Error::Validation`] if `tenant` is NULL or ends with a space, or if the entity's
+/// topics have no `{tenant}`. Returns [`Error::Config`] if its capture options are invalid.
 #[doc(alias = "multi-tenant", alias = "multi-tenancy")]
 pub fn tenant_topics<E: CapturedEntity>(tenant: impl Into<Value>) -> Result<Vec<String>, Error> {
     let entity = E::captured();
@@ -61,7 +65,8 @@ pub fn tenant_topics<E: CapturedEntity>(tenant: impl Into<Value>) -> Result<Vec<
 ///
 /// # Errors
 ///
-/// Returns [`Error::Validation`] if `tenant` is NULL, or if there is no such entity.
+/// Returns [`Error::Validation`] if `tenant` is NULL or ends with a space, or if there is no such
+/// entity.
 pub fn all_tenant_topics(tenant: impl Into<Value>) -> Result<Vec<String>, Error> {
     let entities = registration::all().filter(|it| it.is_selected() && it.code != Code::Sink);
     let entities = entities.sorted_by_key(|entity| &entity.label).collect_vec();
@@ -74,7 +79,7 @@ fn required_topics(
     tenant: &Value,
     owner: &str,
 ) -> Result<Vec<String>, Error> {
-    let topics = topics_of_tenant(entities, &tenant_text(tenant)?);
+    let topics = topics_of_tenant(entities, &tenant::required(tenant)?);
     if topics.is_empty() {
         return Err(Error::validation(
             format!("the tenant topics of {owner}"),
@@ -85,8 +90,8 @@ fn required_topics(
     Ok(topics)
 }
 
-/// Returns the topics that `entities` give the tenant with this [text](tenant_text).
-pub(crate) fn topics_of_tenant(entities: &[&AnyEntity], tenant: &str) -> Vec<String> {
+/// Returns the topics that `entities` give the tenant with this text.
+fn topics_of_tenant(entities: &[&AnyEntity], tenant: &str) -> Vec<String> {
     let (segment, mut topics) = (segment(Some(tenant)), Vec::new());
     // An invalid entity has no events, and its template may give it another tenant's topics.
     for entity in (entities.iter()).filter(|it| it.has_tenant_topics() && it.config_error.is_none())
@@ -97,16 +102,29 @@ pub(crate) fn topics_of_tenant(entities: &[&AnyEntity], tenant: &str) -> Vec<Str
     topics.into_iter().flatten().unique().collect()
 }
 
-/// Returns the text that identifies `tenant`, so that `7` and `"7"` are the same.
-pub(crate) fn tenant_text(tenant: &Value) -> Result<String, Error> {
-    nullable_text(tenant, "the tenant")?
-        .ok_or_else(|| Error::validation("the tenant", "it is NULL; pass its id"))
+/// Returns the label of each entity of this program that has `topic` for some tenant, and the place
+/// of that tenant's segment.
+pub(crate) fn find_segment(topic: &str) -> impl Iterator<Item = (&'static str, Range<usize>)> {
+    static FORMS: LazyLock<Vec<(&str, String, String)>> = LazyLock::new(|| {
+        let labels = registration::all().flat_map(|it| it.labels().map(move |label| (it, label)));
+        let form = |((entity, label), operation): ((_, &'static String), _)| {
+            let (start, end) = topic_parts(entity, label, operation);
+            Some((label.as_str(), start, end?))
+        };
+        let all = labels.cartesian_product(OPERATION_TEXTS);
+        all.filter_map(form).collect()
+    });
+    FORMS.iter().filter_map(move |(label, start, end)| {
+        let segment = segment_between(topic, start, end)?;
+        Some((*label, start.len()..start.len() + segment.len()))
+    })
 }
 
 /// The topics `{namespace}.{tenant}.{event type}` of one tenant's custom events.
 ///
-/// Use it for the writer's topic and for the subscription's patterns, so that no customer can
-/// select the events of another.
+/// Use it for a subscription's patterns, so that no customer can select the events of another. A
+/// writer gets the same topics from [`{tenant}`](crate::OutboxMessage::tenant), as in
+/// `public.{tenant}.invoice.paid`, which also sets the event's tenant.
 ///
 /// ```
 /// use hare_seaorm::TenantTopics;
@@ -138,7 +156,9 @@ impl TenantTopics {
     /// `*` or `?`.
     pub fn new(namespace: &str, tenant: impl Into<Value>) -> Result<Self, Error> {
         require_name("namespace", namespace)?;
-        let tenant = segment(Some(&tenant_text(&tenant.into())?));
+        let tenant = nullable_text(&tenant.into(), "the tenant")?;
+        let null = || Error::validation("the tenant", "it is NULL; pass its id");
+        let tenant = segment(Some(&tenant.ok_or_else(null)?));
         let prefix = format!("{namespace}.{tenant}.");
         Ok(Self { prefix })
     }

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::delivery::headers::Header;
 use crate::delivery::{DeliveryError, HeaderNames, REPLAY_ID_HEADER, deduplication_id};
 use crate::event::cause::is_cause_header;
+use crate::event::tenant::TENANT_HEADER;
 use crate::event::transaction::TRANSACTION_ID_HEADER;
 use crate::event::undo::UNDO_HEADER;
 use crate::outbox::OutboxEvent;
@@ -51,6 +52,7 @@ impl Message {
         // filters.
         headers.retain(|(name, _)| name != REPLAY_ID_HEADER);
         let mut optional = Vec::from_iter(ordering_key);
+        optional.extend(headers.extract_if(.., |(name, _)| *name == TENANT_HEADER));
         optional.extend(headers.extract_if(.., |(name, _)| *name == UNDO_HEADER));
         optional.extend(headers.extract_if(.., |(name, _)| *name == TRANSACTION_ID_HEADER));
         Ok(Self {

@@ -26,6 +26,7 @@ use super::destination::{Destinations, without_operation};
 use super::header_filter::HeaderFilter;
 use super::ordering::OrderMonitor;
 use super::{BatchLimits, DeliveryError, DeliveryResult, OutboxDelivery, deliver_one};
+use crate::capture::schema::tenant_topics::find_segment;
 use crate::error::ConfigError;
 use crate::outbox::OutboxEvent;
 
@@ -60,7 +61,8 @@ const MAX_TIMEOUT: Duration = Duration::from_hours(24);
 ///
 /// Kafka keeps no order between topics, so a captured change goes to its entity's topic:
 /// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
-/// key starts with `shop.Order:`. A custom event goes to its own topic. The delivery logs
+/// key starts with `shop.Order:`. So does a custom event with such a key, if its topic starts with
+/// `shop.order.`. Any other goes to its own topic. A destination has no tenant. The delivery logs
 /// `hare.order_not_preserved` once if it still sends a key to a second topic.
 ///
 /// # Delivery guarantees
@@ -204,6 +206,19 @@ impl KafkaDelivery {
     #[must_use]
     pub fn unordered_destination_per_topic(mut self) -> Self {
         self.topics = Destinations::PerTopic;
+        self
+    }
+
+    /// Gives each tenant of an entity its own Kafka topic, such as `shop.order.7`.
+    ///
+    /// A custom event keeps the `{tenant}` in its topic. A tenant is percent-encoded, with a dot
+    /// for each `%`. If that is too long, it is hashed. An event without a tenant goes to
+    /// `shop.order`, so **give a tenant to every entity and custom event that shares a key**.
+    ///
+    /// Of this method and [`topic`](Self::topic), the last call applies.
+    #[must_use]
+    pub fn destination_per_tenant(mut self) -> Self {
+        self.topics = Destinations::PerTenant;
         self
     }
 
@@ -368,7 +383,7 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
             Err(error) => return fail_all(events, || DeliveryError::unavailable(error.clone())),
         };
         let topics = Vec::from_iter(events.iter().map(|event| self.topics.of(event)));
-        if self.topics == Destinations::PerEntity {
+        if self.topics.follow_keys() {
             for &index in &indexes {
                 self.order.record(&events[index], &topics[index]);
             }
@@ -409,7 +424,10 @@ impl<M: OutboxEvent> OutboxDelivery<M> for KafkaDelivery {
     /// independently. Returns `None` if all events go to one fixed topic.
     fn receiver_of(&self, topic: &str) -> Option<u64> {
         let name = match self.topics {
-            Destinations::PerEntity => without_operation(topic).unwrap_or(topic),
+            Destinations::PerEntity if let Some((label, _)) = find_segment(topic).next() => label,
+            Destinations::PerEntity | Destinations::PerTenant => {
+                without_operation(topic).unwrap_or(topic)
+            }
             Destinations::PerTopic => topic,
             Destinations::Fixed(_) => return None,
         };

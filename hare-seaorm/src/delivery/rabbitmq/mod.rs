@@ -79,7 +79,8 @@ const MAX_HEADER_PREFIX_LEN: usize = 200;
 /// There is no order between queues, so bind one queue to all topics of an entity, for example with
 /// `shop.order.*`. On the default exchange, a captured change goes to its entity's queue:
 /// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
-/// key starts with `shop.Order:`. A custom event goes to the queue that its topic names. The
+/// key starts with `shop.Order:`. So does a custom event with such a key, if its topic starts with
+/// `shop.order.`. Any other goes to the queue that its topic names. A queue has no tenant. The
 /// delivery logs `hare.order_not_preserved` once if it still sends a key to a second queue.
 #[doc(alias = "AMQP")]
 #[derive(Debug)]
@@ -147,6 +148,19 @@ impl RabbitMqDelivery {
         self
     }
 
+    /// Gives each tenant of an entity its own queue, such as `shop.order.7`.
+    ///
+    /// A custom event keeps the `{tenant}` in its topic. A tenant is percent-encoded, with a dot
+    /// for each `%`. If that is too long, it is hashed. An event without a tenant goes to
+    /// `shop.order`, so **give a tenant to every entity and custom event that shares a key**.
+    ///
+    /// Of this method and [`routing_key`](Self::routing_key), the last call applies.
+    #[must_use]
+    pub fn destination_per_tenant(mut self) -> Self {
+        self.routing_key = Destinations::PerTenant;
+        self
+    }
+
     /// Sets the name prefix of the [library's headers](HeaderNames).
     ///
     /// The prefix can have at most 200 bytes. The default is `hare-outbox-`.
@@ -208,7 +222,7 @@ impl RabbitMqDelivery {
         if let Ok(created_at) = u64::try_from(event.created_at().timestamp()) {
             properties = properties.with_timestamp(created_at);
         }
-        let is_default = self.routing_key == Destinations::PerEntity;
+        let is_default = self.routing_key.follow_keys();
         // Only on the default exchange does the routing key identify the queue.
         let routing_key = if is_default && !self.exchange.is_empty() {
             event.topic().into()

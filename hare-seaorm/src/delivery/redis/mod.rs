@@ -60,7 +60,8 @@ use crate::outbox::OutboxEvent;
 /// A stream stores the events of an ordering key in order, but a duplicate can appear after later
 /// events. There is no order between streams, so a captured change goes to its entity's stream:
 /// `shop.order.updated` goes to `shop.order`. So does a change of an order's line, if its ordering
-/// key starts with `shop.Order:`. A custom event goes to the stream that its topic names. The
+/// key starts with `shop.Order:`. So does a custom event with such a key, if its topic starts with
+/// `shop.order.`. Any other goes to the stream that its topic names. A stream has no tenant. The
 /// delivery logs `hare.order_not_preserved` once if it still sends a key to a second stream.
 ///
 /// A command that has timed out can still be executed. The delivery logs `hare.sends_abandoned`,
@@ -193,6 +194,19 @@ impl RedisStreamsDelivery {
         self
     }
 
+    /// Gives each tenant of an entity its own stream, such as `shop.order.7`.
+    ///
+    /// A custom event keeps the `{tenant}` in its topic. A tenant is percent-encoded, with a dot
+    /// for each `%`. If that is too long, it is hashed. An event without a tenant goes to
+    /// `shop.order`, so **give a tenant to every entity and custom event that shares a key**.
+    ///
+    /// Of this method and [`stream`](Self::stream), the last call applies.
+    #[must_use]
+    pub fn destination_per_tenant(mut self) -> Self {
+        self.stream = Destinations::PerTenant;
+        self
+    }
+
     /// Trims the stream to about `entries` entries after each write, removing the oldest first.
     ///
     /// The length must be at least 1. By default, streams are not trimmed. A stream can be somewhat
@@ -242,7 +256,7 @@ impl RedisStreamsDelivery {
         };
         let json = serde_json::to_vec(&field).map_err(DeliveryError::failed)?;
         let stream = self.stream.of(event);
-        if self.stream == Destinations::PerEntity {
+        if self.stream.follow_keys() {
             self.order.record(event, &stream);
         }
         let mut command = xadd(&stream, self.max_length);

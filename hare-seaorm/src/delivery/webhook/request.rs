@@ -7,7 +7,7 @@ use super::target::Target;
 use crate::delivery::cloud_events::{Content, encode_http_attribute};
 use crate::delivery::headers::{encoded_name, encoded_value};
 use crate::delivery::{DeliveryError, HeaderNames};
-use crate::outbox::OutboxEvent;
+use crate::outbox::{OutboxEvent, TENANT_HEADER};
 
 /// The maximum number of headers in a request. This is far more than servers accept, but below the
 /// size at which a [`HeaderMap`] panics.
@@ -79,10 +79,10 @@ impl RequestOptions {
         let (mut event_headers, ordering_key) = names.headers_and_ordering_key(event)?;
         let topic = target.visible_topic(event.topic())?;
         event_headers.push((names.topic(), topic.to_owned()));
-        // A list says what a third party may see, and the key can have a value that the payload
-        // omits.
-        let ordering_key =
-            ordering_key.filter(|(name, _)| names.filter.and_enclosing().lists(name));
+        // A list says what a third party may see, and the payload may omit the key and the tenant.
+        let allowed = names.filter.and_enclosing();
+        let ordering_key = ordering_key.filter(|(name, _)| allowed.lists(name));
+        event_headers.retain(|(name, _)| name != TENANT_HEADER || allowed.lists(name));
         let library_names = [names.event_id(), names.topic(), names.idempotency_key()];
         let (library_headers, own_headers): (Vec<_>, Vec<_>) = event_headers
             .into_iter()

@@ -11,7 +11,6 @@ mod failures;
 pub(super) mod options;
 mod subscriptions;
 pub(super) mod tenant;
-pub(super) mod tenant_selector;
 
 use std::collections::{HashMap, HashSet};
 
@@ -347,6 +346,7 @@ fn report(erasures: &[TableErasure], changes: &[Change], options: &EraseOptions)
         .flat_map(|event| parse_object(event.headers.as_ref()).into_keys())
         .filter(|name| !options.headers.contains(name))
         .filter(|name| name != BACKFILL_HEADER && name != NOT_ERASED_HEADER)
+        .filter(|name| !crate::event::tenant::is_tenant_header(name)) // like the topic, it remains
         .collect();
     let remaining_columns = entities_of(changes)
         .flat_map(|entity| remaining_columns(entity, options))

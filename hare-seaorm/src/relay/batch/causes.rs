@@ -12,6 +12,7 @@ use super::skipped::Skipped;
 use crate::context::Cause;
 use crate::delivery::DeliveryError;
 use crate::event::cause::depth;
+use crate::handler::label::tenant_of;
 use crate::logs::WarningLimit;
 use crate::outbox::OutboxEvent;
 use crate::relay::options::RelayOptions;
@@ -42,6 +43,7 @@ impl Causes {
                 event.id(),
                 event.headers(),
                 inherited,
+                tenant_of(event),
                 offset,
                 store.clone(),
             );

@@ -231,7 +231,7 @@ impl<M: OutboxEvent> Declarations<M> {
     ) -> Result<(Consumer<M>, RelayOptions, StoredSubscription), Error> {
         let definition = self.define(name, options)?;
         let stored = store.require_subscription(name).await?;
-        definition.follow(&stored, store);
+        definition.follow(&stored, store, &self.fixed);
         let options = definition.options_of(&stored, options);
         Ok((definition.consumer(), options, stored))
     }

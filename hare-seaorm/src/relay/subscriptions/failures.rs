@@ -27,7 +27,7 @@ impl<M: OutboxEvent> Subscription<M> {
     /// | Topic | `hare.failed.` and the name of the failing subscription |
     /// | Ordering key | None, so the dead letter cannot block it |
     /// | Payload | `subscription`, `subscription_id`, `sequence`, `event_id` and `topic` |
-    /// | Headers | The dead letter as its [cause](crate::relay::CAUSE_ID_HEADER) |
+    /// | Headers | The dead letter as its [cause](crate::relay::CAUSE_ID_HEADER), and its tenant |
     /// | Custom columns | The dead letter's, or their defaults if the outbox rejects a copy |
     ///
     /// A delivery, and a handler of the outbox's model, get this event. So does a subscription to

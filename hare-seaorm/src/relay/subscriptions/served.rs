@@ -12,6 +12,7 @@ use super::declarations::Declarations;
 use super::registration::Registrar;
 use super::subscription::Definition;
 use crate::capture::TableName;
+use crate::capture::schema::tenant_topics::find_segment;
 use crate::capture::subscription_backfill::unknown_label;
 use crate::check::deploys::Writers;
 use crate::error::{ConfigError, Error};
@@ -36,6 +37,16 @@ use crate::store::subscriptions::{DispatchOptions, Dispatched};
 const MIN_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 const MAX_LOGGED_TOPICS: usize = 20;
+
+/// Returns a text that is the same for the topics of all tenants, so that they are logged once. A
+/// dispatch reads only the topic, so in that of a custom event, it recognises only generated ids.
+fn for_all_tenants(topic: &str) -> String {
+    if let Some((label, _)) = find_segment(topic).next() {
+        return label.to_owned();
+    }
+    let is_id = |part: &str| part.parse::<i128>().is_ok() || uuid::Uuid::try_parse(part).is_ok();
+    topic.split('.').filter(|part| !is_id(part)).join(".")
+}
 
 /// The subscriptions that a relay declares, and those that it has found in the database.
 #[derive_where(Clone, Default)]
@@ -107,7 +118,11 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
 
     fn log_unsubscribed(&self, topics: &[String]) {
         for topic in topics {
-            if self.states.unsubscribed_topics.allows(topic.clone()) {
+            if self
+                .states
+                .unsubscribed_topics
+                .allows(for_all_tenants(topic))
+            {
                 tracing::info!(
                     name: "hare.topic_unsubscribed",
                     outbox = self.context.store.outbox(), topic,
@@ -333,7 +348,7 @@ impl<'r, E: OutboxEntity> Served<'r, E> {
                 return None;
             }
         };
-        definition.follow(stored, &context.store);
+        definition.follow(stored, &context.store, &self.declarations.fixed);
         let delivery = Arc::clone(&definition.delivery);
         let new_state = || Arc::new(QueueState::new(delivery.receivers()));
         let state = Arc::clone(entry.queue.get_or_insert_with(new_state));

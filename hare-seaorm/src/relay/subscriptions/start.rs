@@ -164,7 +164,8 @@ async fn work<E: OutboxEntity>(
             // Events are dispatched in order, so a backfill that ran ahead would delay the events
             // of all other subscriptions. The relay's own rounds report a failure to dispatch.
             let dispatch = || store.dispatch_existing(timeout).map(drop).boxed();
-            subscription_backfill::run(store, &outbox, &topics, stored.id, token, &dispatch).await
+            let (id, tenants) = (stored.id, stored.backfills.tenants.as_ref());
+            subscription_backfill::run(store, &outbox, &topics, tenants, id, token, &dispatch).await
         }
     }
 }

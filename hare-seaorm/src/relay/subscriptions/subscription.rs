@@ -12,6 +12,7 @@ use crate::event::failure::{FAILURE_TOPIC_PREFIX, selected_groups};
 use crate::event::subscription::{
     NewSubscription, Start, StoredSubscription, about_subscription, definition_problems,
 };
+use crate::event::tenant::{PLACEHOLDER, without_segment};
 use crate::event::topics::TopicPattern;
 use crate::event::undo::UNDO_HEADER;
 use crate::handler::batch_delivery::{BatchDelivery, BatchHandler};
@@ -341,7 +342,14 @@ impl<M: OutboxEvent> Subscription<M> {
             // The argument does not name the failing subscriptions, and the relay rejects this.
             _ if handler.dead_letters.is_some() => Some(vec!["*".to_owned()]),
             Filter::All | Filter::Received => None,
-            Filter::Custom(topic) => Some(vec![(*topic).to_owned()]),
+            Filter::Custom(topic) => Some(match topic.split_once(PLACEHOLDER) {
+                Some((start, end)) => {
+                    let former = without_segment(start, end);
+                    let former = (!former.starts_with(start)).then_some(former);
+                    [format!("{start}*")].into_iter().chain(former).collect()
+                }
+                None => vec![(*topic).to_owned()],
+            }),
             Filter::Changes(changes) => {
                 let patterns = topic_patterns(changes.entity());
                 Some(
@@ -382,6 +390,8 @@ pub(super) struct Definition<M> {
     pub(super) start: Option<Start>,
     pub(super) inbox: Option<Arc<SubscriptionInbox>>,
     dead_letters: Option<Arc<DeadLetterAccess>>,
+    /// The `TOPIC` of the custom event that the handler takes.
+    handled_topic: Option<&'static str>,
     /// Whether the handler's argument selects no topics, and the application has listed none.
     pub(super) lacks_topics: bool,
     pub(super) has_conditions: bool,
@@ -405,6 +415,10 @@ impl<M: OutboxEvent> From<Subscription<M>> for Definition<M> {
         Self {
             has_conditions: matches!(filter, Some(Filter::Changes(it)) if it.has_conditions()),
             takes_foreign_changes: matches!(filter, Some(Filter::Received)),
+            handled_topic: match filter {
+                Some(Filter::Custom(topic)) => Some(topic),
+                _ => None,
+            },
             has_listed_topics,
             is_for_all_tenants: has_tenant_topics && !has_listed_topics,
             lacks_topics: matches!(filter, Some(Filter::Received)) && !has_listed_topics,
@@ -442,9 +456,16 @@ impl<M: OutboxEvent> Definition<M> {
     }
 
     /// Connects the handler to the stored subscription. Call it before delivering an event.
-    pub(super) fn follow(&self, stored: &StoredSubscription, store: &Store) {
+    /// `declared` has the relay's subscriptions.
+    pub(super) fn follow(
+        &self,
+        stored: &StoredSubscription,
+        store: &Store,
+        declared: &[Arc<Self>],
+    ) {
         if let Some(dead_letters) = &self.dead_letters {
-            dead_letters.attach(stored, store);
+            let handled = |it: &Arc<Self>| Some((it.name.clone(), it.handled_topic?));
+            dead_letters.attach(stored, store, declared.iter().filter_map(handled));
         }
         if let Some(inbox) = &self.inbox {
             inbox.follow(stored);

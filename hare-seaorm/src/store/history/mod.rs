@@ -15,7 +15,7 @@ mod tenant;
 
 pub(crate) use catalog::{check_constraints, defer_constraints, tenant_schemas};
 pub(crate) use erasure::{
-    ERASED_FIELDS, ErasedEvent, MAX_LOCKED_EVENTS, StoredPayload, Unpublished, erase,
+    ERASED_FIELDS, ErasedEvent, FailureOf, MAX_LOCKED_EVENTS, StoredPayload, Unpublished, erase,
     failure_events, lock_payloads, overwrite_columns, read_payloads,
 };
 pub(crate) use header::header_filters;
@@ -27,4 +27,6 @@ pub(crate) use read::{
 };
 pub(super) use read::{STORED_EVENT_COLUMNS, text_condition};
 pub(crate) use retention::{delete, event_ages};
-pub(crate) use tenant::{TenantSearch, overwrite_with_tombstones};
+pub(crate) use tenant::{
+    TenantSearch, events_with_ids, overwrite_with_tombstones, remove_schedule_keys,
+};

@@ -16,7 +16,7 @@ use crate::store::sql::{
 };
 
 /// The columns of an event that are needed to reconstruct a captured change.
-#[derive(Debug, FromQueryResult)]
+#[derive(Debug, Clone, FromQueryResult)]
 pub(crate) struct StoredEvent {
     pub(crate) sequence: i64,
     pub(crate) id: Uuid,

@@ -3,56 +3,65 @@
 use sea_orm::{ConnectionTrait, DbBackend, DbErr, Statement};
 use uuid::Uuid;
 
-use super::read::{EventFilter, payload_contains, position};
+use super::read::{EventFilter, STORED_EVENT_COLUMNS, StoredEvent};
 use crate::connection::Conn;
+use crate::event::tenant::TENANT_HEADER;
 use crate::event::topics::TopicFilter;
 use crate::store::queue::publish::{EventRef, RowFilter};
+use crate::store::run::{all, model};
 use crate::store::sql::conventions::erased::TOMBSTONE;
-use crate::store::sql::table::{TableNames, quoted, table_ref};
+use crate::store::sql::table::{TableNames, json_text, quoted, table_ref};
 use crate::store::sql::topics::and_topics;
-use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, sql, statement, table_sql};
+use crate::store::sql::{Fragment, MAX_CHUNK_ROWS, padded, sql, statement, table_sql};
 
-/// The places in which an event can have a tenant.
+/// The searches of an erasure, each of which scans the table. `column` is the name of the tenant's
+/// column in a custom outbox. An event is *tagged* if that column or its header has a tenant.
 pub(crate) struct TenantSearch {
     /// The text of the tenant's value.
     pub(crate) tenant: String,
+    /// The topics of the tenant's namespaces.
     pub(crate) topics: TopicFilter,
-    /// A text that further topics of the tenant contain.
-    pub(crate) infix: String,
-    /// The names of the payload's members that can have the tenant, at any depth.
-    pub(crate) fields: Vec<String>,
 }
 
 impl TenantSearch {
-    /// Returns a filter with false positives for the topics and fields, and one for the events that
-    /// have the tenant in the custom `column`. No event matches both. Each scans the table.
-    pub(crate) fn filters(
+    pub(crate) fn untagged(names: &TableNames, column: Option<&str>) -> EventFilter {
+        filter(names, is_untagged(names.backend, column))
+    }
+
+    /// Returns a filter for the events that may have the tenant in their header or topic, and for
+    /// the untagged ones up to the sequence `last`. It omits those of [`certain`](Self::certain).
+    pub(crate) fn likely(
         &self,
         names: &TableNames,
         column: Option<&str>,
-    ) -> (EventFilter, Option<EventFilter>) {
+        last: i64,
+    ) -> EventFilter {
         let backend = names.backend;
-        let in_topic = position(backend, Fragment::text("o.topic"), &self.infix);
-        let mut conditions = vec![sql!("{in_topic} > 0", in_topic)];
-        if !self.topics.matches_nothing() {
-            let topics = and_topics(backend, "o.", &self.topics);
-            conditions.push(sql!("(TRUE{topics})", topics));
-        }
-        let (tenant, string) = (&self.tenant, serde_json::json!(self.tenant).to_string());
-        for field in &self.fields {
-            let values = [&string, &format!("{tenant},"), &format!("{tenant}}}")];
-            conditions
-                .extend(values.map(|it| payload_contains(backend, &format!("\"{field}\":{it}"))));
-        }
-        let any = Fragment::joined("\n  OR ", conditions);
-        let filter =
-            |test| EventFilter::Field(table_sql!(names, "{table} AS o WHERE {test}", test));
+        let any = sql!(
+            "(({has_header} AND {has_tenant}) OR (TRUE{topics})\
+             \n  OR (o.sequence <= {last} AND {is_untagged}))",
+            has_header = in_headers(backend, TENANT_HEADER),
+            has_tenant = in_headers(backend, &self.tenant),
+            topics = match self.topics.matches_nothing() {
+                true => Fragment::text(" AND FALSE"),
+                false => and_topics(backend, "o.", &self.topics),
+            },
+            last,
+            is_untagged = is_untagged(backend, column),
+        );
         let Some(column) = column else {
-            return (filter(sql!("({any})", any)), None);
+            return filter(names, any);
         };
         let in_column = self.in_column(backend, column);
-        let elsewhere = sql!("({in_column}) IS NOT TRUE AND ({any})", in_column, any);
-        (filter(elsewhere), Some(filter(in_column)))
+        filter(
+            names,
+            sql!("({in_column}) IS NOT TRUE AND {any}", in_column, any),
+        )
+    }
+
+    /// Returns a filter for the events that have the tenant in `column`.
+    pub(crate) fn certain(&self, names: &TableNames, column: &str) -> EventFilter {
+        filter(names, self.in_column(names.backend, column))
     }
 
     /// Compares bytes, so that neither the column's type nor its collation matters. MySQL and
@@ -71,10 +80,76 @@ impl TenantSearch {
         let forms = [Some(self.tenant.as_bytes()), id.as_ref().map(Uuid::as_ref)];
         sql!(
             template,
-            column = Fragment::text(quoted(backend, table_ref(None, column.to_owned()))),
+            column = column_name(backend, column),
             forms = Fragment::list(forms.into_iter().flatten().map(<[u8]>::to_vec)),
         )
     }
+}
+
+fn filter(names: &TableNames, test: Fragment) -> EventFilter {
+    EventFilter::Field(table_sql!(names, "{table} AS o WHERE {test}", test))
+}
+
+fn column_name(backend: DbBackend, column: &str) -> Fragment {
+    Fragment::text(quoted(backend, table_ref(None, column.to_owned())))
+}
+
+fn is_untagged(backend: DbBackend, column: Option<&str>) -> Fragment {
+    let is_null = |it| sql!(" AND o.{it} IS NULL", it = column_name(backend, it));
+    sql!(
+        "NOT ({has_header}){is_null}",
+        has_header = in_headers(backend, TENANT_HEADER),
+        is_null = column.map_or_default(is_null),
+    )
+}
+
+/// Returns the condition that the headers contain `text` as a JSON string, in any letter case.
+fn in_headers(backend: DbBackend, text: &str) -> Fragment {
+    let template = match backend {
+        DbBackend::Postgres => "strpos(lower({headers}), lower({string})) > 0",
+        _ => "INSTR(LOWER({headers}), LOWER({string})) > 0",
+    };
+    let (headers, string) = (json_text(backend, "headers"), serde_json::json!(text));
+    sql!(template, headers, string = string.to_string())
+}
+
+/// Returns the events with these ids, of which there are 1 to [`MAX_CHUNK_ROWS`].
+pub(crate) async fn events_with_ids(
+    conn: Conn<'_>,
+    names: &TableNames,
+    ids: &[Uuid],
+) -> Result<Vec<StoredEvent>, DbErr> {
+    all(&conn, ids_statement(names, ids), model).await
+}
+
+fn ids_statement(names: &TableNames, ids: &[Uuid]) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns} FROM {table} AS o WHERE o.id IN ({ids})",
+        columns = Fragment::text(STORED_EVENT_COLUMNS),
+        ids = padded(ids),
+    )
+}
+
+/// Removes the schedule keys whose latest event is one of 1 to [`MAX_CHUNK_ROWS`] `events`.
+pub(crate) async fn remove_schedule_keys(
+    conn: Conn<'_>,
+    names: &TableNames,
+    events: &[EventRef],
+) -> Result<(), DbErr> {
+    let statement = schedule_statement(names, events);
+    conn.execute_raw(statement).await.map(drop)
+}
+
+fn schedule_statement(names: &TableNames, events: &[EventRef]) -> Statement {
+    let (sequences, ids): (Vec<_>, Vec<_>) = events.iter().map(|it| (it.sequence, it.id)).unzip();
+    statement!(
+        names,
+        "{by_key_is_safe}DELETE FROM {schedule_table}\
+         \nWHERE outbox = {outbox_key} AND sequence IN ({sequences}) AND event_id IN ({ids})",
+        sequences = padded(&sequences),
+        ids = padded(&ids),
+    )
 }
 
 /// Replaces the payloads of `events`, and removes their headers, keys and errors.
@@ -109,18 +184,25 @@ mod tests {
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let search = TenantSearch {
             tenant: "7".to_owned(),
-            topics: TopicFilter::of_patterns(&["shop/7/invoice", "public.7.*"], &[]),
-            infix: ".7.".to_owned(),
-            fields: vec!["tenant_id".to_owned()],
+            topics: TopicFilter::of_patterns(&["public.7.*"], &[]),
         };
-        let (possible, certain) = search.filters(names, Some("tenant_id"));
-        let searches = [possible, certain.unwrap()].map(|filter| {
+        let filters = [
+            TenantSearch::untagged(names, Some("tenant_id")),
+            search.likely(names, Some("tenant_id"), 9),
+            search.certain(names, "tenant_id"),
+        ];
+        let searches = filters.map(|filter| {
             let search = EventSearch::all(filter, Direction::OldestFirst);
             event_sizes_statement(names, &search, 16)
         });
         let (sequence, id) = (1, Uuid::nil());
-        let overwrite = tombstone_statement(names, &[EventRef { sequence, id }]);
-        searches.into_iter().chain([overwrite]).collect()
+        let events = [EventRef { sequence, id }];
+        let others = [
+            ids_statement(names, &[id]),
+            schedule_statement(names, &events),
+            tombstone_statement(names, &events),
+        ];
+        searches.into_iter().chain(others).collect()
     }
 
     reviewed_sql!(every_statement);

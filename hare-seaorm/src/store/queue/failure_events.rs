@@ -4,24 +4,26 @@
 //! rejects it. Each update matches only a row that is not a dead letter yet, so repeating it adds
 //! no event. Tested in `tests/subscriptions/{failures,failure_columns}.rs` and `tests/faults/`.
 
+use std::collections::HashMap;
+
 use sea_orm::{ConnectionTrait, DbBackend, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::backlog::is_pending;
 use crate::connection::Conn;
 use crate::error::{Error, is_rejected_write};
-use crate::event::Headers;
 use crate::event::cause::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 use crate::event::failure::{FAILURE_TOPIC_PREFIX, FailureEvent, FailurePayload};
 use crate::event::subscription::StoredSubscription;
 use crate::event::topics::{TopicFilter, TopicPattern};
+use crate::event::{Headers, tenant};
 use crate::json::JsonText;
 use crate::logs::Chain;
 use crate::store::catalog::{column_names, generated_columns};
 use crate::store::run::{Store, sequence, with_label};
 use crate::store::sql::table::{TableNames, is_library_column};
 use crate::store::sql::topics::and_topics;
-use crate::store::sql::{Fragment, sql, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, sql, statement, table_sql};
 
 /// The maximum number of dead letters in one transaction. Each takes two round trips.
 pub(crate) const MAX_FAILURE_EVENTS: usize = 50;
@@ -106,14 +108,30 @@ impl Store {
         self.run(DURING, lookup).await
     }
 
+    /// Returns the tenant of each of the outbox's events at `sequences` that has one.
+    pub(in crate::store) async fn tenants_of(
+        &self,
+        sequences: &[i64],
+    ) -> Result<HashMap<i64, String>, Error> {
+        let read = |row: &QueryResult| {
+            let headers = row.try_get::<JsonText>("", "headers").ok();
+            Ok(Some(sequence(row)?).zip(headers.and_then(|it| tenant::read(it.as_str()))))
+        };
+        let rows = self.all(DURING, headers_statement(&self.names, sequences), read);
+        Ok(rows.await?.into_iter().flatten().collect())
+    }
+
     /// Runs the updates and their inserts in one transaction. The inserts copy `columns`.
     async fn run_updates(
         &self,
         updates: &[Update<'_>],
         columns: &[String],
     ) -> Result<Vec<i64>, Error> {
+        let sequences = Vec::from_iter(updates.iter().map(|(_, event)| event.payload.sequence));
+        let tenants = self.tenants_of(&sequences).await?;
         let steps = Vec::from_iter(updates.iter().map(|(update, event)| {
-            let insert = insert_statement(&self.names, Uuid::now_v7(), event, columns);
+            let tenant = tenants.get(&event.payload.sequence).map(String::as_str);
+            let insert = insert_statement(&self.names, Uuid::now_v7(), event, tenant, columns);
             (event.payload.sequence, update.clone(), insert)
         }));
         self.in_transaction(DURING, move |transaction| {
@@ -171,10 +189,19 @@ fn pending_statement(names: &TableNames) -> Statement {
     )
 }
 
+fn headers_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    statement!(
+        names,
+        "SELECT o.sequence, o.headers FROM {outbox_table} AS o WHERE {is_listed}",
+        is_listed = in_sequences(names.backend, "o.sequence", sequences),
+    )
+}
+
 fn insert_statement(
     names: &TableNames,
     id: Uuid,
     event: &FailureEvent,
+    tenant: Option<&str>,
     columns: &[String],
 ) -> Statement {
     let notice = Notice {
@@ -183,6 +210,7 @@ fn insert_statement(
         cause_sequence: event.payload.sequence,
         cause_id: event.payload.event_id,
         depth: event.depth,
+        tenant,
     };
     notice_statement(names, id, &notice, columns)
 }
@@ -194,6 +222,8 @@ pub(in crate::store) struct Notice<'a> {
     pub(in crate::store) cause_sequence: i64,
     pub(in crate::store) cause_id: Option<Uuid>,
     pub(in crate::store) depth: u32,
+    /// The tenant of the cause.
+    pub(in crate::store) tenant: Option<&'a str>,
 }
 
 /// Builds the insert of `event`, which takes `columns` from its cause. They are null if that has
@@ -209,12 +239,14 @@ pub(in crate::store) fn notice_statement(
         headers.set_string(CAUSE_ID_HEADER, &cause.to_string());
     }
     headers.set_json(CAUSE_DEPTH_HEADER.to_owned(), event.depth.to_string());
+    let mut headers = headers.to_json();
+    tenant::stamp(&mut headers, event.tenant, None);
     let values = sql!(
         "{id}, {topic}, {payload}{cast}, {headers}{cast}",
         id,
         topic = event.topic,
         payload = event.payload.to_string(),
-        headers = headers.to_json(),
+        headers,
         cast = names.only_on(DbBackend::Postgres, "::json"),
     );
     let list = |template| {
@@ -257,8 +289,12 @@ mod tests {
             },
             depth: 1,
         };
-        let insert = |columns| insert_statement(names, Uuid::nil(), &event, columns);
-        vec![insert(&[]), insert(&["tenant_id".to_owned()])]
+        let insert = |columns| insert_statement(names, Uuid::nil(), &event, None, columns);
+        vec![
+            insert(&[]),
+            insert(&["tenant_id".to_owned()]),
+            headers_statement(names, &[2]),
+        ]
     }
 
     reviewed_sql!(every_statement);

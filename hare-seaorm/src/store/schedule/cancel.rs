@@ -8,6 +8,7 @@ use uuid::Uuid;
 use super::key::{Caller, Cancellation, Key};
 use super::lock::LockedRows;
 use super::transaction::Schedule;
+use crate::store::queue::publish::EventRef;
 
 /// The result of a cancellation.
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +48,19 @@ impl Schedule<'_> {
             return Ok(Cancellation::NotFound.into());
         }
         self.cancel_locked(name, key, Caller::Application).await
+    }
+
+    /// Deletes a scheduled event, with or without a key, unless a relay has claimed it.
+    pub(super) async fn cancel_any(&mut self, event: EventRef) -> Result<(), DbErr> {
+        // A key of its own lasts for this transaction. The event's real key becomes stale.
+        let name = format!("hare:{}", event.id);
+        let mut key = self.lock_one(&name).await?;
+        key.latest = Some(event);
+        let outcome = self.cancel_locked(&name, key, Caller::Application).await?;
+        match outcome.cancellation {
+            Cancellation::TooLate => self.remove(&name).await,
+            Cancellation::Cancelled | Cancellation::NotFound => Ok(()),
+        }
     }
 
     async fn lock_one(&mut self, name: &str) -> Result<Key, DbErr> {

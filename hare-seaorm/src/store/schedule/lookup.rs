@@ -11,7 +11,6 @@ use super::keys::is_key;
 use super::transaction::{Attempt, Schedule};
 use crate::connection::Conn;
 use crate::error::Error;
-#[cfg(any(test, feature = "dashboard"))]
 use crate::store::queue::publish::EventRef;
 use crate::store::run::{Store, model, sequence};
 use crate::store::sql::table::TableNames;
@@ -44,6 +43,20 @@ impl Store {
                     let mut schedule =
                         Schedule::new(Conn::from_write_transaction(transaction), &names, attempt);
                     schedule.cancel_event(&key, id).await
+                })
+            })
+        };
+        Attempt::repeat(run).await
+    }
+
+    /// Like [`cancel_scheduled`](Self::cancel_scheduled), for an event whose key is unknown.
+    pub(crate) async fn cancel_any(&self, event: EventRef) -> Result<(), Error> {
+        let run = |attempt| {
+            let names = self.names.clone();
+            self.in_transaction("cancelling a scheduled event", move |transaction| {
+                Box::pin(async move {
+                    let conn = Conn::from_write_transaction(transaction);
+                    Schedule::new(conn, &names, attempt).cancel_any(event).await
                 })
             })
         };

@@ -22,6 +22,9 @@ use crate::store::sql::{statement, table_sql};
 
 const DURING: &str = "recording a subscription's attempts";
 
+/// The event that has failed, its tenant, and the custom columns to copy from it.
+type Cause = (EventRef, Option<String>, Vec<String>);
+
 /// The result of [`Store::record_attempts`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Recorded {
@@ -42,14 +45,20 @@ impl Store {
     }
 
     /// Disables this store's subscription and writes its event, if it is still overdue after
-    /// `report`. The event takes the custom columns of `cause`, which has failed.
+    /// `report`. The event takes the tenant and custom columns of `cause`, which has failed.
     pub(crate) async fn disable(
         &self,
         report: &AttemptReport,
         cause: EventRef,
     ) -> Result<Recorded, Error> {
         let columns = self.custom_columns().await?;
-        let disable = |columns| self.record_or_disable(report, Some((cause, columns)));
+        let tenant = self
+            .tenants_of(&[cause.sequence])
+            .await?
+            .into_values()
+            .next();
+        let disable =
+            |columns| self.record_or_disable(report, Some((cause, tenant.clone(), columns)));
         match disable(columns).await {
             // A copy can violate a unique constraint, which the column's default does not.
             Err(error) if is_rejection(&error) => disable(Vec::new()).await,
@@ -60,7 +69,7 @@ impl Store {
     async fn record_or_disable(
         &self,
         report: &AttemptReport,
-        cause: Option<(EventRef, Vec<String>)>,
+        cause: Option<Cause>,
     ) -> Result<Recorded, Error> {
         let (names, report) = (self.names.clone(), report.clone());
         self.in_timed_transaction(DURING, DEFAULT_IDLE_TIMEOUT, |db| {
@@ -74,7 +83,7 @@ async fn write(
     db: &DatabaseTransaction,
     names: TableNames,
     report: AttemptReport,
-    cause: Option<(EventRef, Vec<String>)>,
+    cause: Option<Cause>,
 ) -> Result<Recorded, DbErr> {
     let execute = |statement| db.execute_raw(with_label(DURING, statement));
     let Some(id) = names.subscription.as_ref().map(|it| it.id) else {
@@ -93,7 +102,7 @@ async fn write(
     // A start or a copy would keep adding rows.
     let may_disable = stored.is_started && stored.is_claimable();
     let reason = stored.recent.add(&report).filter(|_| may_disable);
-    let (Some(reason), Some((cause, columns))) = (reason, cause) else {
+    let (Some(reason), Some((cause, tenant, columns))) = (reason, cause) else {
         execute(update_statement(&names, id, &stored.recent, None)).await?;
         return Ok(reason.map_or(Recorded::Enabled, |_| Recorded::Overdue));
     };
@@ -115,6 +124,7 @@ async fn write(
         cause_sequence: cause.sequence,
         cause_id: Some(cause.id),
         depth: 1,
+        tenant: tenant.as_deref(),
     };
     execute(notice_statement(&names, Uuid::now_v7(), &notice, &columns)).await?;
     Ok(Recorded::Disabled(reason))

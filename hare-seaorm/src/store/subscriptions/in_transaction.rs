@@ -9,6 +9,8 @@
 //! [lock the gap](https://dev.mysql.com/doc/refman/8.4/en/innodb-locks-set.html) next to a name.
 //! Tested in `tests/subscriptions/transactions.rs`.
 
+use std::collections::BTreeSet;
+
 use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, Statement};
 
@@ -45,7 +47,8 @@ pub(crate) enum Change {
     Create(Vec<NewSubscription>, Vec<String>),
     SetTopics(String, Vec<String>),
     Enable(String, MissedEvents),
-    Backfill(String),
+    /// Has the name, and the tenant to which the backfill is restricted.
+    Backfill(String, Option<String>),
     CancelBackfill(String),
     DismissBackfill(String),
     Remove(String),
@@ -127,7 +130,7 @@ impl<'a> Registry<'a> {
             Change::Create(wanted, _) => return self.create(&wanted).await,
             Change::SetTopics(name, topics) => self.set_topics(&name, &topics).await?,
             Change::Enable(name, missed) => return self.enable(&name, missed).await,
-            Change::Backfill(name) => self.backfill(&name).await?,
+            Change::Backfill(name, tenant) => self.backfill(&name, tenant).await?,
             Change::CancelBackfill(name) => return self.cancel_backfill(&name).await,
             Change::DismissBackfill(name) => return self.dismiss_backfill(&name).await,
             Change::Remove(name) => {
@@ -207,7 +210,7 @@ impl<'a> Registry<'a> {
         self.change(stored.id, change).await.map(|()| true)
     }
 
-    async fn backfill(&self, name: &str) -> Result<(), DbErr> {
+    async fn backfill(&self, name: &str, tenant: Option<String>) -> Result<(), DbErr> {
         let stored = &self.require(name).await?;
         stored.require_enabled().map_err(Error::from)?;
         if stored.is_switching_back {
@@ -219,6 +222,12 @@ impl<'a> Registry<'a> {
             return Err(refusal(about_subscription(name, problem)));
         }
         let mut backfills = stored.backfills.clone();
+        // The new backfill replaces an unfinished one, so it must cover that one's tenants too.
+        let unfinished = match stored.is_backfilling() || backfills.is_cancelled {
+            _ if !backfills.pending.is_empty() => None,
+            true => backfills.tenants.clone(),
+            false => Some(BTreeSet::new()),
+        };
         if stored.is_backfilling() {
             backfills.pending.append(&mut backfills.running);
         } else if let Some(known) = backfills.known.as_mut().filter(|_| backfills.is_cancelled) {
@@ -229,7 +238,11 @@ impl<'a> Registry<'a> {
             backfills.known.get_or_insert_default();
         }
         backfills.is_cancelled = false;
-        let (id, backfills) = (stored.id, backfills.begun());
+        let (id, mut backfills) = (stored.id, backfills.begun());
+        backfills.tenants = unfinished.zip(tenant).map(|(mut tenants, tenant)| {
+            tenants.insert(tenant);
+            tenants
+        });
         let change = backfill_statement(self.names, id, stored.revision, None, &backfills);
         self.change(id, change).await
     }
@@ -245,6 +258,7 @@ impl<'a> Registry<'a> {
         } else if !backfills.is_cancelled {
             backfills.running.clear();
         }
+        backfills.tenants.take_if(|_| !backfills.pending.is_empty());
         backfills.running.append(&mut backfills.pending);
         backfills.is_cancelled = true;
         let change = backfills_statement(self.names, stored.id, &backfills);

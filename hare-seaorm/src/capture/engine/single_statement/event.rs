@@ -13,10 +13,11 @@
 //! ambiguity, every column reference is qualified, and every record's name starts with `hare_`.
 
 use super::key_change::key_json;
-use super::key_text::{ordering_key, primary_key_text, topic};
+use super::key_text::{ordering_key, primary_key_text};
 use super::returned::{ReturnedColumns, RowVersion};
 use super::target::Target;
 use super::template::Template;
+use super::tenant::{headers, topic};
 use super::unchanged::{ChangeConditions, Fingerprints};
 use super::{exact, outbox_columns};
 use crate::capture::data::{AnyEntity, Column, EnvelopeForm, Operation, Payload};
@@ -204,7 +205,7 @@ impl SelectBuilder<'_> {
         sql.push("SELECT \"hare_written\".\"event_id\", ");
         sql.append(topic(entity, self.returned, operation, str::to_owned)?);
         sql.push(&format!(", {payload}, CAST("));
-        sql.push_headers();
+        sql.append(headers(entity, self.returned, operation)?);
         sql.push(" AS json), ");
         match &entity.ordering_key {
             Some(pieces) => sql.append(ordering_key(entity, pieces, self.returned, operation)?),

@@ -5,10 +5,10 @@ use sea_orm::DbErr;
 
 use super::cache::StatementCache;
 use super::event::insert_start;
-use super::key_change;
 use super::request::{Attempt, Fallback};
 use super::table::TableKind;
 use super::target::declared_name;
+use super::{key_change, tenant};
 use crate::capture::data::{AnyEntity, AnyOutbox};
 use crate::capture::engine::emit::WRITING_EVENT;
 use crate::connection::{Conn, Kind};
@@ -28,7 +28,8 @@ const PORTABLE_HINT: &str = "set `strategy = \"portable\"` in `#[hare(capture(..
 /// # Errors
 /// - If the multi-statement strategy avoids the error but `conn` is a transaction, returns
 ///   [`Error::Retryable`].
-/// - If an update changed a row's ordering key, returns [`Error::Validation`].
+/// - If an update changed a row's ordering key, or a tenant is too long, returns
+///   [`Error::Validation`].
 /// - If Citus or TimescaleDB rejected the statement, returns [`Error::Unsupported`].
 /// - If inserting the events failed, returns an error about the outbox.
 /// - Otherwise the caller's write failed, and `error` is returned unchanged.
@@ -52,7 +53,7 @@ pub(super) fn fall_back_or_fail(
             source: Some(error),
         }));
     }
-    if let Some(refusal) = key_change::refusal(entity, &error) {
+    if let Some(refusal) = key_change::refusal(entity, &error).or_else(|| tenant::refusal(&error)) {
         return Err(refusal.into());
     }
     if is_rejected_by_extension(&error) {

@@ -1,5 +1,5 @@
-//! SQL for the texts that contain values of a written row: the topic, the ordering key and the
-//! subject of a CloudEvent. They must match those that `capture/event/routing.rs` builds in Rust.
+//! SQL for the texts that contain values of a written row: the ordering key and the subject of a
+//! CloudEvent. They must match those that `capture/event/routing.rs` builds in Rust.
 
 use sea_orm::sea_query::ArrayType;
 
@@ -7,11 +7,7 @@ use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
 use crate::capture::data::{AnyEntity, Column, Operation, Piece};
 use crate::capture::engine::postgres::json::{MAX_SHORT_VALUE_CHARS, is_short};
-use crate::capture::event::routing::{
-    LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten, topic_parts,
-};
-use crate::capture::event::tenant::NO_TENANT;
-use crate::capture::sql::literal;
+use crate::capture::event::routing::{LONG_KEY_PREFIX_CHARS, ROW_KEY, piece_text, shorten};
 use crate::outbox::MAX_KEY_CHARS;
 
 /// A part of a text that is built for each row.
@@ -20,66 +16,6 @@ enum Segment<'e> {
     Literal(String),
     /// The values of these columns, joined by `:`.
     Columns(Vec<&'e Column>),
-}
-
-/// Returns SQL for the topic, whose constant parts pass through `spell`. Returns `None` if the
-/// tenant can only be formatted in Rust.
-pub(super) fn topic(
-    entity: &AnyEntity,
-    returned: &ReturnedColumns<'_>,
-    operation: Operation,
-    spell: impl Fn(&str) -> String,
-) -> Option<Template> {
-    let mut sql = Template::default();
-    let (start, end) = topic_parts(entity, &entity.label, operation.past_tense());
-    let Some(end) = end else {
-        sql.push_constant(&spell(&start));
-        return Some(sql);
-    };
-    sql.push("concat(");
-    sql.push_constant(&spell(&start));
-    let tenant = tenant_segment(returned, entity.tenant()?)?;
-    sql.push(&format!(", {tenant}, "));
-    sql.push_constant(&spell(&end));
-    sql.push(")");
-    Some(sql)
-}
-
-/// Returns SQL for the tenant's [segment](crate::capture::event::tenant::segment).
-fn tenant_segment(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {
-    let kind = column.kind.as_ref()?;
-    let value = returned.value(RowVersion::Written, column)?;
-    // A regular expression fails under a nondeterministic collation.
-    let text = key_column_text(returned, column)?;
-    let text = format!("concat({text}) COLLATE \"C\"");
-    let encoding = if kind.is_integer() || kind.element == ArrayType::Uuid {
-        String::new()
-    } else {
-        format!(
-            "WHEN {text} ~ '[^A-Za-z0-9_-]' THEN {} ",
-            percent_encoded(&text)
-        )
-    };
-    Some(format!(
-        "CASE WHEN {value} IS NULL THEN '{NO_TENANT}' {encoding}ELSE {text} END"
-    ))
-}
-
-/// Returns SQL that percent-encodes `text`, by rewriting the hex digits of its bytes. A subquery
-/// over its characters would be simpler, but would cost every write time to set up.
-fn percent_encoded(text: &str) -> String {
-    let replace = |sql: String, pattern: &str, with: &str| {
-        format!("regexp_replace({sql}, '{pattern}', {}, 'g')", literal(with))
-    };
-    let bytes = format!("upper(encode(convert_to({text}, 'UTF8'), 'hex'))");
-    // `61` and `2E`, for `a.`, become `61%2E`, and then `6125<2<E`.
-    let marked = replace(bytes, "..", r"%\&");
-    let marked = replace(marked, "%(2D|3[0-9]|5F|[46][1-9A-F]|[57][0-9A])", r"\1");
-    let mut sql = replace(marked, "%(.)(.)", r"25<\1<\2");
-    for letter in 'A'..='F' {
-        sql = format!("replace({sql}, '<{letter}', '{:X}')", u32::from(letter));
-    }
-    format!("convert_from(decode(replace({sql}, '<', '3'), 'hex'), 'UTF8')")
 }
 
 /// Returns SQL for the ordering key that consists of `pieces`, or for the row's own key if one of
@@ -199,7 +135,7 @@ fn concat_segments(returned: &ReturnedColumns<'_>, segments: &[Segment<'_>]) -> 
 /// Returns the `concat` argument for one column, or `None` if it can only be formatted in Rust.
 ///
 /// The resulting text is the value's JSON form, without the quotes if that is a string.
-fn key_column_text(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {
+pub(super) fn key_column_text(returned: &ReturnedColumns<'_>, column: &Column) -> Option<String> {
     let kind = column.kind.as_ref()?;
     let json = returned.json(RowVersion::Written, column)?;
     // Pass some types through `to_json` first. On its own, `concat` would write a boolean as `t`,

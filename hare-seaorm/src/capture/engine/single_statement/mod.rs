@@ -39,6 +39,7 @@ mod shape;
 mod table;
 mod target;
 mod template;
+mod tenant;
 pub(crate) mod trigger_event;
 mod unchanged;
 
