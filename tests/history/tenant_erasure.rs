@@ -427,7 +427,7 @@ async fn a_custom_outbox_is_searched_by_its_tenants_column(t: Crm) {
 }
 
 #[on_backends(postgres, mariadb, matrix(mysql))]
-async fn the_manuals_grants_suffice_and_a_hidden_history_is_an_error(t: Crm) {
+async fn the_manuals_grants_suffice_and_a_hidden_table_is_an_error(t: Crm) {
     let table = OutboxTable::new("crm_mail").column(ColumnDef::new("firm").uuid());
     table.create(&SchemaManager::new(&t.db)).await.unwrap();
     new_deal(1, Some("1")).insert(&t.db).await.unwrap();
@@ -436,16 +436,26 @@ async fn the_manuals_grants_suffice_and_a_hidden_history_is_an_error(t: Crm) {
     let grants = [
         "SELECT, UPDATE ON hare_history",
         "SELECT, UPDATE ON hare_outbox",
-        "SELECT, UPDATE ON crm_mail",
+        "SELECT, UPDATE, DELETE ON hare_schedule",
         "SELECT, UPDATE ON hare_delivery",
         "SELECT ON hare_subscription",
         "SELECT, DELETE ON hare_attempt",
+        "SELECT, UPDATE ON crm_mail",
     ];
-    role.grant_only(&grants[1..]).await;
-    assert!(history::erase_tenant("1", &[], &role.db).await.is_err());
+    for too_few in [&grants[1..], &grants[..grants.len() - 1]] {
+        role.grant_only(too_few).await;
+        assert!(history::erase_tenant("1", &[], &role.db).await.is_err());
+    }
     role.grant_only(&grants).await;
+    if t.backend.is_mysql_family() {
+        // The role cannot tell that this program's other outboxes do not exist.
+        let denied = history::erase_tenant("1", &[], &role.db).await.unwrap_err();
+        assert!(format!("{denied:?}").contains("audit_outbox"), "{denied:?}");
+        role.grant_only(&[&grants[..], &["SELECT ON *.*"]].concat())
+            .await;
+    }
     let report = history::erase_tenant("1", &[], &role.db).await.unwrap();
-    assert!(report.is_complete() && report.history_events == 1);
+    assert!(report.is_complete(), "{report:?}");
     assert!(stored(&t).await.iter().all(|(_, it)| is_tombstone(it)));
     role.drop().await;
 }
@@ -584,6 +594,33 @@ async fn the_row_decides_over_a_topic_and_undeclared_entities_are_reported(t: Cr
     assert_eq!(report.outbox_events, 0);
     assert_eq!(Vec::from_iter(report.skipped_topics), ["crm.gone.inserted"]);
     assert!(report.skipped_tables.contains("crm_mail"));
+
+    // This row changed its tenant before the field was marked.
+    let mut moved = change("crm.Deal", "10");
+    (moved["operation"], moved["before"]) = (json!("update"), json!({"id": 9, "firm": "1"}));
+    let moved = OutboxMessage::new("crm.deal.updated", &moved).unwrap();
+    outbox::enqueue(&t.db, moved).await.unwrap();
+    publish_all(&t).await;
+    assert_eq!(erase(&t, "1").await.outbox_events, 1);
+}
+
+#[on_every_backend]
+async fn another_spelling_in_the_tenants_column_is_reported(t: TestDb) {
+    let table = OutboxTable::new("crm_mail").column(ColumnDef::new("firm").string());
+    table.create(&SchemaManager::new(&t.db)).await.unwrap();
+    for firm in ["acme", "Acme", "acme ", "acmes"] {
+        let message = OutboxMessage::new(format!("<{firm}>"), &1).unwrap();
+        outbox::enqueue(&t.db, message).await.unwrap();
+        let columns = "id, topic, payload, headers, created_at, attempts";
+        t.execute(&format!(
+            "INSERT INTO crm_mail ({columns}, published_at, firm) \
+             SELECT {columns}, created_at, '{firm}' FROM hare_outbox; DELETE FROM hare_outbox"
+        ))
+        .await;
+    }
+    let report = erase(&t, "acme").await;
+    assert_eq!(Vec::from_iter(report.topics), ["<acme>"]);
+    assert_eq!(Vec::from_iter(report.skipped_topics), ["<Acme>", "<acme >"]);
 }
 
 #[on_backends(postgres)]

@@ -2,12 +2,17 @@
 
 use hare_seaorm::json::JsonText;
 use hare_seaorm::testing::event;
-use hare_seaorm::{OutboxDelivery, OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox};
-use hare_seaorm_tests::{Backend, TestDb, within};
+use hare_seaorm::{
+    KafkaDelivery, OutboxDelivery, OutboxMessage, OutboxRelay, RedisStreamsDelivery, outbox,
+};
+use hare_seaorm_tests::{Backend, TestDb, unique_name, within};
+use rdkafka::Message;
+use rdkafka::message::Headers;
 use redis::streams::StreamRangeReply;
 use sea_orm::{IntoActiveModel, Set};
 use serde_json::{Value, json};
 
+use crate::kafka::{brokers, create, next, reader};
 use crate::redis_server::RedisServer;
 
 mod order {
@@ -149,6 +154,59 @@ async fn a_destination_has_a_tenant_only_on_request() {
         stream.starts_with("mall.bill.x.") && stream.len() == 76,
         "{stream}"
     );
+}
+
+#[tokio::test]
+async fn a_change_keeps_the_destination_of_its_own_topic() {
+    let server = RedisServer::start(&[]).await;
+    let by_default = RedisStreamsDelivery::new(server.url());
+    let per_tenant = RedisStreamsDelivery::new(server.url()).destination_per_tenant();
+    let mut bill = events_of(Some("7")).await.remove(0);
+    let at = |offset: &str| json!({"hare-outbox-tenant": "7", "hare-outbox-tenant-at": offset});
+    for (topic, headers, delivery, expected) in [
+        (
+            "mall.bill.events",
+            json!({}),
+            &by_default,
+            "mall.bill.events",
+        ),
+        ("7.inserted", at("0"), &by_default, "mall.bill"),
+        ("7", at("0"), &by_default, "mall.bill"),
+        ("bill.inserted.7", at("14"), &by_default, "bill"),
+        (
+            "mall.bill.7%20.inserted",
+            json!({}),
+            &per_tenant,
+            "mall.bill.7",
+        ),
+    ] {
+        bill.topic = topic.to_owned();
+        bill.headers = JsonText::from_text(headers.to_string()).unwrap();
+        assert_eq!(stream_of(&server, delivery, &bill).await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kafka_accepts_the_destination_of_any_tenant() {
+    let (t, name, brokers) = (TestDb::new(Backend::Sqlite).await, unique_name(), brokers());
+    let by_default = KafkaDelivery::new(&brokers);
+    let per_tenant = KafkaDelivery::new(&brokers).destination_per_tenant();
+    for (delivery, tenant, end) in [
+        (&by_default, Some("shop.example"), "paid"),
+        (&per_tenant, Some("shop.example"), "shop.2Eexample.paid"),
+        (&per_tenant, None, "paid"),
+    ] {
+        let message = OutboxMessage::new(format!("{name}.{{tenant}}.paid"), &1).unwrap();
+        let enqueued = outbox::enqueue(&t.db, message.tenant(tenant)).await;
+        create(&brokers, &format!("{name}.{end}"), 1).await;
+        within(delivery.deliver(&enqueued.unwrap().event))
+            .await
+            .unwrap();
+        let first = within(next(&reader(&brokers, &format!("{name}.{end}")))).await;
+        let mut headers = first.headers().unwrap().iter();
+        let header = headers.find(|it| it.key == outbox::TENANT_HEADER).unwrap();
+        assert_eq!(header.value, Some(&b"shop.example"[..]));
+    }
 }
 
 /// Returns the topics of the events in a stream.

@@ -194,6 +194,11 @@ impl CheckedOutbox {
                 #[automatically_derived]
                 impl #private::OutboxEvent for Model {
                     #private::library_column_getters!();
+
+                    fn tenant_value(&self) -> Option<#private::sea_orm::Value> {
+                        let (column, _) = <Entity as #private::OutboxEntity>::tenant_column()?;
+                        Option::Some(#private::sea_orm::ModelTrait::get(self, column))
+                    }
                 }
             };
         }

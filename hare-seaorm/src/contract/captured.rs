@@ -14,8 +14,7 @@ use crate::capture::{
     AnyEntity, Code, Column, EnvelopeForm, Operation, Payload, SNAPSHOT, piece_text, source_of,
     topic_of, type_of,
 };
-use crate::delivery::destination::of_change;
-use crate::event::tenant::without_segment;
+use crate::delivery::destination::{of_change, shared_topic};
 
 /// What an event reports: a write to a row, or an existing row that a backfill has read.
 #[derive(Clone, Copy)]
@@ -120,7 +119,7 @@ fn message(entity: &AnyEntity, kind: EventKind) -> Message {
     let destination =
         (!entity.computes_topics() && entity.ordering_key_with.is_none()).then(|| {
             let topic = match topic_parts(entity, &entity.label, past_tense) {
-                (start, Some(end)) => without_segment(&start, &end),
+                (start, Some(end)) => shared_topic(&start, &end, &entity.label),
                 (topic, None) => topic,
             };
             of_change(&topic, &entity.label, &key_start).into_owned()

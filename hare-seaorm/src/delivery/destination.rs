@@ -15,7 +15,9 @@ use sha2::{Digest, Sha256};
 use crate::capture::OPERATION_TEXTS;
 use crate::capture::schema::tenant_topics::find_segment;
 use crate::event::cause::parse_header;
-use crate::event::tenant::{self, NO_TENANT, POSITION_HEADER, segment, without_segment};
+use crate::event::tenant::{
+    self, NO_TENANT, POSITION_HEADER, from_segment, segment, without_segment,
+};
 use crate::outbox::OutboxEvent;
 
 /// The longest name that Kafka allows, which is the lowest limit of the brokers.
@@ -45,39 +47,49 @@ impl Destinations {
             return name.into();
         }
         let (topic, key) = (event.topic(), event.ordering_key().unwrap_or_default());
-        let label = without_operation(topic).and_then(|_| label_of(event.payload().as_str()));
+        let label = label_of(event.payload().as_str());
         let own = segment(tenant::read(event.headers().as_str()).as_deref());
         let place = place_of_segment(event, &own, label.as_deref());
-        let with_tenant = |part: Option<&str>| {
-            let mut topic = Cow::from(topic);
-            if let Some(Range { start, end }) = place {
-                let (start, end) = (&topic[..start], &topic[end..]);
-                topic = match part {
-                    Some(part) => format!("{start}{part}{end}").into(),
-                    None => without_segment(start, end).into(),
-                };
-            }
-            let (name, has_tenant) = match (&label, entity_of(&topic, key)) {
+        let name_with = |part: Option<&str>| -> Cow<'a, str> {
+            let around = (place.as_ref()).map(|place| (&topic[..place.start], &topic[place.end..]));
+            let topic: Cow<'a, str> = match (around, part, &label) {
+                (None, ..) => topic.into(),
+                (Some((start, end)), Some(part), _) => format!("{start}{part}{end}").into(),
+                (Some((start, end)), None, Some(label)) => shared_topic(start, end, label).into(),
+                (Some((start, end)), None, None) => without_segment(start, end).into(),
+            };
+            let (name, has_tenant) = match &label {
                 _ if *self == Self::PerTopic => return topic,
-                (Some(label), _) => (of_change(&topic, label, key).into(), place.is_some()),
-                (None, Some(entity)) => (entity, false),
-                (None, None) => return topic,
+                Some(label) => (of_change(&topic, label, key).into(), place.is_some()),
+                None if let Some(entity) = entity_of(&topic, key) => (entity, false),
+                None => return topic,
             };
             match part.filter(|_| !has_tenant) {
                 Some(part) => format!("{name}.{part}").into(),
                 None => name.into(),
             }
         };
-        let segment = place.clone().map_or(&*own, |place| &topic[place]);
+        // A topic of 0.2.0 can have padding.
+        let in_topic = |place: Range<usize>| segment(from_segment(&topic[place]).as_deref());
+        let segment = place.clone().map_or(own, in_topic);
         if *self == Self::PerEntity || segment == NO_TENANT {
-            return with_tenant(None);
+            return name_with(None);
         }
         // Kafka allows no `%`. No segment has a dot, so the tenants stay distinct.
-        let name = with_tenant(Some(&segment.replace('%', ".")));
+        let name = name_with(Some(&segment.replace('%', ".")));
         if name.len() <= MAX_NAME_LEN {
             return name;
         }
-        with_tenant(Some(&format!("x.{}", hex::encode(Sha256::digest(segment)))))
+        name_with(Some(&format!("x.{}", hex::encode(Sha256::digest(segment)))))
+    }
+}
+
+/// Joins the parts of a change's topic around its segment. If they do not name the entity `label`,
+/// it returns the label, because the operations of a row must share a destination.
+pub(crate) fn shared_topic(start: &str, end: &str, label: &str) -> String {
+    match without_segment(start, end) {
+        rest if rest.is_empty() || OPERATION_TEXTS.contains(&&*rest) => label.to_lowercase(),
+        rest => rest,
     }
 }
 
@@ -97,8 +109,8 @@ fn place_of_segment(
     if let Some(start) = start.filter(|&at| topic.get(at..).is_some_and(|it| it.starts_with(own))) {
         return Some(start..start + own.len());
     }
-    let is_own = |label| label_of(event.payload().as_str()).as_deref() == Some(label);
-    Some(find_segment(topic).find(|(label, _)| is_own(*label))?.1)
+    let label = label?;
+    Some(find_segment(topic).find(|(it, _)| *it == label)?.1)
 }
 
 /// Returns the destination of the entity whose label starts `key`, if `topic` is under it.

@@ -238,6 +238,11 @@ pub(crate) fn is_unknown_table(error: &DbErr) -> bool {
         || details.mysql_number == Some(1146)
 }
 
+/// Returns true for MySQL's error 1049. MariaDB reports an [unknown table](is_unknown_table).
+pub(crate) fn is_unknown_database(error: &DbErr) -> bool {
+    driver_details(error).mysql_number == Some(1049)
+}
+
 /// Returns the database's message if a table does not exist.
 pub(super) fn unknown_table_message(error: &DbErr) -> Option<&str> {
     is_unknown_table(error).then(|| driver_details(error).message)

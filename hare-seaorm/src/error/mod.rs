@@ -28,10 +28,10 @@ pub(crate) use self::database::{
     is_denied, is_denied_on, is_duplicate, is_invisible_conflict, is_missing_column,
     is_missing_unique_key, is_newer_than_snapshot, is_query_canceled, is_read_only,
     is_rejected_by_extension, is_rejected_by_rule, is_rejected_write, is_serialization_failure,
-    is_sqlite_read_only, is_too_large, is_undecodable, is_unknown_index, is_unknown_or_denied,
-    is_unknown_setting, is_unknown_table, is_unknown_variable, is_unlockable_catalog,
-    is_unlockable_relation, is_unmatched_sqlite_conflict_target, lacks_rowid,
-    may_be_citus_rejection, violated_key_ends_with,
+    is_sqlite_read_only, is_too_large, is_undecodable, is_unknown_database, is_unknown_index,
+    is_unknown_or_denied, is_unknown_setting, is_unknown_table, is_unknown_variable,
+    is_unlockable_catalog, is_unlockable_relation, is_unmatched_sqlite_conflict_target,
+    lacks_rowid, may_be_citus_rejection, violated_key_ends_with,
 };
 use self::database::{is_lock_timeout, lacks_temp_directory, retry_reason, unknown_table_message};
 pub(crate) use self::missing_privilege::EventTable;

@@ -23,6 +23,8 @@ pub(crate) const MAX_SKIPPED: usize = 500;
 /// Its topic is `hare.disabled`, and it has no ordering key. A handler takes it as
 /// `ReceivedEvent<SubscriptionDisabled>`. Webhooks and the live feed get it only through a pattern
 /// that starts with `hare.disabled`.
+///
+/// It has the tenant of the event that failed last, which need not own the subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SubscriptionDisabled {

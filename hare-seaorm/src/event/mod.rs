@@ -34,6 +34,7 @@ pub(crate) use backlog::Backlog;
 pub(crate) use columns::{library_column_getters, model_with_library_columns, unregistered_entity};
 pub use dead_letter::{DeadLetter, DeadLetterFilter};
 pub(crate) use headers::{Headers, abbreviate};
+pub(crate) use model::stored_tenant;
 pub use model::{OutboxEntity, OutboxEvent};
 pub use recorded::RecordedChanges;
 pub use status::Status;

@@ -112,6 +112,14 @@ pub trait OutboxEntity: EntityTrait<Model: OutboxEvent> {
     }
 }
 
+/// Returns the tenant in the tenant column of `event`, or else in its header.
+pub(crate) fn stored_tenant(event: &impl OutboxEvent) -> Option<String> {
+    let in_column = event
+        .tenant_value()
+        .and_then(|it| tenant::of_column(&it).ok()?);
+    in_column.or_else(|| tenant::read(event.headers().as_str()))
+}
+
 /// Read access to a stored event, for the model of any outbox table.
 pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'static {
     /// Returns the sequence number, which defines the delivery order within an ordering key.
@@ -129,13 +137,18 @@ pub trait OutboxEvent: ModelTrait + FromQueryResult + Clone + Send + Sync + 'sta
     fn transaction_id(&self) -> Option<Uuid> {
         transaction::read(self.headers())
     }
-    /// Returns the tenant in the header [`TENANT_HEADER`](crate::outbox::TENANT_HEADER), as in
-    /// `event.tenant::<i32>()?`. Events that 0.2.0 has written lack that header.
+    /// Returns the tenant, as in `event.tenant::<i32>()?`. It is in the tenant column of a custom
+    /// outbox, or in [`TENANT_HEADER`](crate::outbox::TENANT_HEADER), which 0.2.0 did not write.
     ///
     /// # Errors
     /// Returns [`Error::Unsupported`] if the tenant is not a `T`.
     fn tenant<T: FromStr>(&self) -> Result<Option<T>, Error> {
-        tenant::parse(tenant::read(self.headers().as_str()))
+        tenant::parse(stored_tenant(self))
+    }
+    /// Returns the value of the column that is marked `#[hare(tenant)]`.
+    #[doc(hidden)]
+    fn tenant_value(&self) -> Option<sea_orm::Value> {
+        None
     }
     /// Returns the ordering key. A [relay](crate::OutboxRelay) orders the events of each key.
     fn ordering_key(&self) -> Option<&str>;

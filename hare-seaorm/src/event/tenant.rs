@@ -7,8 +7,10 @@
 //! event no tenant. `capture/engine/single_statement/tenant.rs` builds the same texts in SQL.
 
 use std::any::type_name;
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use sea_orm::Value;
 use sea_orm::sea_query::ArrayType;
@@ -36,6 +38,15 @@ pub(crate) const PLACEHOLDER: &str = "{tenant}";
 
 /// The segment of a NULL tenant. No tenant has it, because `~` is encoded.
 pub(crate) const NO_TENANT: &str = "~none";
+
+/// The namespaces for which this process has created `TenantTopics`.
+pub(crate) static NAMESPACES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// Returns the segment that `topic` has in `namespace`.
+pub(crate) fn segment_after<'t>(topic: &'t str, namespace: &str) -> Option<&'t str> {
+    let rest = topic.strip_prefix(namespace)?.strip_prefix('.')?;
+    Some(rest.split_once('.')?.0)
+}
 
 /// Returns the segment of `tenant`, which contains no separator and no wildcard.
 pub(crate) fn segment(tenant: Option<&str>) -> String {
@@ -131,11 +142,10 @@ pub(crate) fn stamp(headers: &mut String, tenant: Option<&str>, position: Option
 /// Joins the parts of a topic around its segment, without the separator after it, or else the one
 /// before it.
 pub(crate) fn without_segment(start: &str, end: &str) -> String {
-    match end.strip_prefix(is_separator) {
-        Some(end) => format!("{start}{end}"),
-        None if end.is_empty() => start.strip_suffix(is_separator).unwrap_or(start).to_owned(),
-        None => format!("{start}{end}"),
+    if end.is_empty() {
+        return start.strip_suffix(is_separator).unwrap_or(start).to_owned();
     }
+    format!("{start}{}", end.strip_prefix(is_separator).unwrap_or(end))
 }
 
 /// Returns the segment of `topic`, if that is between `start` and `end`.

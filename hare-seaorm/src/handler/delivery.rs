@@ -116,11 +116,12 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
         };
         // The payload of another topic might fit the type by accident.
         let topic = event.topic();
-        let mut ends = topic.match_indices('.').map(|(dot, _)| &topic[dot + 1..]);
+        // The prefix of a received event, or a namespace and a tenant.
+        let ends = [topic.strip_prefix("received."), topic.splitn(3, '.').nth(2)];
         let is_own = has_template(topic, own)
             || match failure.handled_topic {
                 Some(handled) => handled == own,
-                None => ends.any(|end| has_template(end, own)),
+                None => ends.into_iter().flatten().any(|end| has_template(end, own)),
             };
         is_own.then_some(true).ok_or_else(|| {
             DeliveryError::failed(format!(
@@ -152,7 +153,7 @@ impl<M: OutboxEvent> HandlerDelivery<M> {
     async fn call(&self, event: &M, failure: Option<&Failure>) -> DeliveryResult {
         let call = |upcasts: &Upcasts| (self.call)(event.clone(), failure, upcasts);
         let call = self.decoded(event, call).await?;
-        // A topic from `TenantTopics` can have another tenant than the header.
+        // An event from `TenantTopics` can have its tenant only in its topic.
         if let Filter::Custom(own) = self.filter
             && let Some(segment) = segment_in(event.topic(), own)
         {

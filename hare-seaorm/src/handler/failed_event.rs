@@ -39,7 +39,8 @@ use crate::outbox::{self, OutboxEvent};
 /// If `I` cannot decode the dead letter, the attempt fails. To handle such events too, take
 /// `FailedEvent<outbox::Model>`. A `ReceivedEvent<T>` takes the topic of `T`, and every topic of a
 /// subscription that this relay declares with a handler of `T`. Unless the relay declares that
-/// subscription with another type, the topic can also have a prefix, such as `received.`.
+/// subscription with another type, the topic can also start with `received.`, or with a namespace
+/// and a tenant.
 #[doc(alias = "fault", alias = "dead letter handler")]
 #[derive(Clone)]
 #[derive_where(Debug)] // omits the event and the error, to keep their values out of logs

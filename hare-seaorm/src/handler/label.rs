@@ -5,7 +5,7 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
 use crate::capture::schema::tenant_topics::find_segment;
-use crate::event::tenant;
+use crate::event::{stored_tenant, tenant};
 use crate::outbox::OutboxEvent;
 
 /// The members that identify an envelope, or a CloudEvent that contains one.
@@ -29,7 +29,7 @@ pub(crate) fn label_of(payload: &str) -> Option<String> {
 
 /// Returns the tenant of `event`. A change of 0.2.0 has it only in its topic.
 pub(crate) fn tenant_of(event: &impl OutboxEvent) -> Option<String> {
-    tenant::read(event.headers().as_str()).or_else(|| {
+    stored_tenant(event).or_else(|| {
         let is_own = |label| label_of(event.payload().as_str()).as_deref() == Some(label);
         let (_, range) = find_segment(event.topic()).find(|(label, _)| is_own(*label))?;
         tenant::from_segment(&event.topic()[range])

@@ -350,7 +350,11 @@ impl<E: OutboxEntity> OutboxMessage<E> {
         if draft.max_wait.is_some() && draft.ordering_key.is_none() {
             draft.ordering_key.clone_from(&draft.schedule_key);
         }
-        let tenant = resolve::<E>(draft.tenant.as_ref(), &mut draft.custom_columns)?;
+        let tenant = resolve::<E>(
+            draft.tenant.as_ref(),
+            &draft.topic,
+            &mut draft.custom_columns,
+        )?;
         let position = fill_topic(&mut draft.topic, tenant.as_ref())?;
         check_key("the topic", &draft.topic, reject_nul)?;
         if let Some(key) = &draft.ordering_key {

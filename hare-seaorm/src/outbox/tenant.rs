@@ -6,7 +6,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sea_orm::{DbBackend, DbErr, IdenStatic, ModelTrait, Value};
+use sea_orm::{DbBackend, DbErr, IdenStatic, Value};
 
 use super::columns::CustomColumns;
 use crate::connection::{Conn, Visibility};
@@ -14,7 +14,7 @@ use crate::context;
 use crate::error::Error;
 use crate::event::tenant::{self, PLACEHOLDER};
 use crate::event::topics::quote;
-use crate::event::{OutboxEntity, OutboxEvent};
+use crate::event::{OutboxEntity, OutboxEvent, stored_tenant};
 use crate::store::schedule::{KeyRequest, Prepared};
 use crate::store::write::idempotency::find_by_ids;
 use crate::store::write::insert::NewEvent;
@@ -23,6 +23,7 @@ use crate::store::write::insert::NewEvent;
 /// `Some(None)` if the message has chosen NULL.
 pub(super) fn resolve<E: OutboxEntity>(
     given: Option<&Value>,
+    topic: &str,
     columns: &mut CustomColumns,
 ) -> Result<Option<Option<String>>, Error> {
     let (given, column) = (
@@ -37,13 +38,24 @@ pub(super) fn resolve<E: OutboxEntity>(
         }
         return Ok(Some(set));
     }
-    let tenant = given.or_else(|| context::current_tenant().map(Some));
+    let mut tenant = given.or_else(|| inherited(topic).map(Some));
     if let (Some((column, kind)), Some(Some(text))) = (column, &tenant) {
         // The check of the columns refuses a text that does not fit.
         let value = tenant::to_value(text, &kind).unwrap_or_else(|| text.into());
+        // A UUID has several spellings.
+        tenant = Some(tenant::of_column(&value)?);
         columns.set::<E>(column, value);
     }
     Ok(tenant)
+}
+
+/// Returns the tenant of the request or the cause, unless `topic` is in the `TenantTopics` of
+/// another.
+fn inherited(topic: &str) -> Option<String> {
+    let tenant = context::current_tenant()?;
+    let (own, namespaces) = (tenant::segment(Some(&tenant)), tenant::NAMESPACES.lock());
+    let mut named = (namespaces.iter()).filter_map(|it| tenant::segment_after(topic, it));
+    (topic.contains(PLACEHOLDER) || named.all(|it| it == own)).then_some(tenant)
 }
 
 /// Replaces the [`PLACEHOLDER`] in `topic`, and returns its position.
@@ -72,7 +84,7 @@ pub(super) fn check_holder<E: OutboxEntity>(
     event: &NewEvent,
 ) -> Result<(), Error> {
     let own = tenant::read(&event.headers);
-    check::<E>("idempotency", tenant_of::<E>(holder), own)
+    check::<E>("idempotency", stored_tenant(holder), own)
 }
 
 /// Fails if one of `events` would replace an event of another tenant: a stored one, or an earlier
@@ -98,7 +110,7 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
         stored.extend(find_by_ids::<E>(conn, &ids, true).await?);
     }
     let mut tenants: HashMap<&str, Option<String>> = (stored.iter())
-        .filter_map(|event| Some((*names.get(&event.id())?, tenant_of::<E>(event))))
+        .filter_map(|event| Some((*names.get(&event.id())?, stored_tenant(event))))
         .collect();
     for (own, key) in own.into_iter().zip(keys) {
         if let Some(held) = (key.as_ref()).and_then(|key| tenants.insert(&key.name, own.clone())) {
@@ -108,17 +120,10 @@ pub(super) async fn check_replaced<E: OutboxEntity>(
     Ok(())
 }
 
-fn tenant_of<E: OutboxEntity>(event: &E::Model) -> Option<String> {
-    match E::tenant_column() {
-        Some((column, _)) => tenant::of_column(&event.get(column)).ok()?,
-        None => tenant::read(event.headers().as_str()),
-    }
-}
-
 /// Fails if `held`, the tenant that holds a key of this `kind`, is another than `own`.
 ///
-/// Without a tenant column, an event without a tenant conflicts with none. It can be the same event
-/// from an older version, or from outside a request.
+/// An event without a tenant can be the same event from an older version, or from outside a
+/// request. It conflicts only in a tenant column, and there not with an inherited tenant.
 fn check<E: OutboxEntity>(
     kind: &str,
     held: Option<String>,
@@ -126,6 +131,7 @@ fn check<E: OutboxEntity>(
 ) -> Result<(), Error> {
     let reason = match E::tenant_column() {
         _ if held == own => return Ok(()),
+        _ if held.is_none() && own == context::current_tenant() => return Ok(()),
         Some((column, _)) => format!(
             "the {kind} key belongs to an event with another `{}`; set the message's tenant, and \
              include it in the key",

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hare_seaorm::capture::{ContextHeaders, with_context};
 use hare_seaorm::outbox::OutboxEvent;
 use hare_seaorm::{Error, OutboxMessage, outbox};
 use hare_seaorm_migration::OutboxTable;
@@ -99,6 +100,19 @@ async fn a_messages_tenant_and_the_column_set_each_other(t: Orgs) {
         let result = outbox::enqueue(&t.db, refused).await;
         assert!(matches!(result, Err(Error::Validation { .. })));
     }
+}
+
+#[on_backends(sqlite)]
+async fn the_events_of_an_older_version_keep_their_tenants_and_keys(t: Orgs) {
+    let old = [message(Some(7)), message(None).idempotency_key("a")];
+    outbox::enqueue_many(&t.db, old).await.unwrap();
+    t.execute("UPDATE org_outbox SET headers = '{}'").await;
+    let first = org_outbox::Entity::find_by_id(1).one(&t.db).await.unwrap();
+    assert_eq!(first.unwrap().tenant().unwrap(), Some(7));
+
+    let again = outbox::enqueue(&t.db, message(None).idempotency_key("a"));
+    let again = with_context(ContextHeaders::new().tenant(7).unwrap(), again);
+    assert!(!again.await.unwrap().is_new);
 }
 
 #[on_backends(sqlite)]

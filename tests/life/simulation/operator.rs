@@ -103,6 +103,7 @@ impl World<'_> {
         let before = stored_events(self.t).await;
         let erasure = history::erase_tenant(self.env.setup.tenants[0], &["public"], &self.env.db);
         let erasure = erasure.shared_topics(["firm.account.*", "mail.*", "hare.disabled"]);
+        let erasure = erasure.clock(self.env.clock.clone());
         let report = match cancels {
             true => erasure.cancel_scheduled().await?,
             false => erasure.await?,

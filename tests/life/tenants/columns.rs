@@ -2,10 +2,10 @@
 
 use hare_seaorm::capture::{self, Finding, backfill, tenant_topics};
 use hare_seaorm::outbox::OutboxEvent;
-use hare_seaorm::{Error, history};
+use hare_seaorm::{Error, TenantTopics, history};
 use hare_seaorm_tests::subscriptions::{admin, assert_error, flush, relay_of};
 use hare_seaorm_tests::{Backend, TestDb, on_backends, on_every_backend};
-use sea_orm::{ActiveModelTrait, TransactionTrait};
+use sea_orm::{ActiveModelTrait, DbErr, TransactionTrait};
 
 use super::{Mart, columns_with, create_tables, doc, new_doc, writer};
 
@@ -57,6 +57,40 @@ async fn padding_does_not_count(t: TestDb) {
     let report = history::erase_tenant("acme", &[], &t.db).await.unwrap();
     assert!(report.is_complete(), "{report:?}");
     assert_eq!(columns_with(&t, "secret of acme").await, [""; 0]);
+}
+
+#[on_every_backend]
+async fn a_space_that_is_not_padding_fails_an_insert(t: TestDb) {
+    let column = match t.backend {
+        Backend::Postgres | Backend::Sqlite => "text",
+        Backend::MariaDb => "varchar(8) COLLATE utf8mb4_nopad_bin",
+        Backend::MySql => "varchar(8) COLLATE utf8mb4_0900_bin",
+    };
+    create_tables(&t, column).await;
+    let assert_refused = |error: DbErr| {
+        let is_refused = matches!(Error::find(&error), Some(Error::Validation { .. }));
+        assert!(is_refused && error.to_string().contains("trim"), "{error}");
+    };
+    let refused = new_doc(1, "acme ").insert(&writer(&t)).await;
+    assert_refused(refused.unwrap_err());
+    let txn = t.db.begin().await.unwrap();
+    let refused = ActiveModelTrait::insert(new_doc(1, "acme "), &txn).await;
+    assert_refused(refused.unwrap_err());
+    txn.rollback().await.unwrap();
+    assert_eq!((t.count("doc").await, t.count("hare_outbox").await), (0, 0));
+    assert_error(TenantTopics::new("public", "acme "), &["trim it"]);
+
+    // A row that exists can still be deleted.
+    t.execute("INSERT INTO doc VALUES (1, '', 'acme ')").await;
+    doc::Entity::delete_by_id(1)
+        .exec(&writer(&t))
+        .await
+        .unwrap();
+    if t.backend.is_mysql_family() {
+        t.execute("ALTER TABLE doc MODIFY org varchar(8) COLLATE utf8mb4_bin")
+            .await;
+        new_doc(1, "acme ").insert(&writer(&t)).await.unwrap();
+    }
 }
 
 #[on_every_backend]

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use hare_seaorm::history::{self, EraseTenant, TenantErasureReport};
 use hare_seaorm::testing::TestClock;
-use hare_seaorm::{DeliveryError, MemoryDelivery, OutboxMessage, OutboxRelay, Subscription};
+use hare_seaorm::{
+    DeliveryError, MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox,
+};
 use hare_seaorm_tests::cli::run;
 use hare_seaorm_tests::subscriptions::{
     HOUR, assert_error, empty_relay, flush, permanent, relay_for,
@@ -12,7 +14,7 @@ use hare_seaorm_tests::subscriptions::{
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use sea_orm::{Set, TransactionTrait};
 
-use super::{Mart, charge, columns_with, doc, enqueue, line, new_doc, org, paid, writer};
+use super::{Mart, charge, columns_with, cover, doc, enqueue, line, new_doc, org, paid, writer};
 
 fn erase<'t>(t: &'t TestDb, tenant: &str) -> EraseTenant<'t> {
     history::erase_tenant(tenant, &["public"], &t.db)
@@ -94,12 +96,9 @@ async fn children_and_custom_events_are_erased_and_the_rest_is_reported(t: Mart)
     assert!(erase(&t, "a").await.unwrap().is_complete());
 
     enqueue(&t, charge("whose?")).await;
-    let for_b = OutboxMessage::new("public.b.payout", "secret of a").unwrap();
-    enqueue(&t, for_b.tenant("a")).await;
     enqueue(&t, paid("").tenant("A")).await;
     let report = erase(&t, "a").await.unwrap();
-    let topics = ["payment.charge", "public.A.paid", "public.b.payout"];
-    assert_eq!(skipped(&report), topics);
+    assert_eq!(skipped(&report), ["payment.charge", "public.A.paid"]);
     let invalid = erase(&t, "a").shared_topics(["a, b"]).await;
     assert_error(invalid, &["`shared_topics`", "comma"]);
 }
@@ -147,6 +146,103 @@ async fn a_parent_remains_until_its_children_are_erased(t: Mart) {
     let report = erase(&t, "a").await.unwrap();
     assert!(report.is_complete(), "{report:?}");
     assert_erased(&t, "a").await;
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn a_parents_dead_letter_is_deleted_although_its_children_wait_for_it(t: Mart) {
+    let (relay, [delivery]) = relay_for(&t.db, ["all"]);
+    delivery.fail_when(|event| (event.topic == "mart.doc.a.inserted").then(permanent));
+    add_doc(&t, 1, "a").await;
+    delete_doc(&t, 1).await;
+    flush(&relay).await;
+    let report = erase(&t, "a").delete_dead_letters().await.unwrap();
+    assert_eq!((report.discarded, report.undelivered), (1, 3));
+    flush(&relay).await;
+    assert!(erase(&t, "a").await.unwrap().is_complete());
+    assert_erased(&t, "a").await;
+}
+
+#[on_backends(sqlite)]
+async fn a_child_between_two_owners_of_its_key_is_reported_every_time(t: Mart) {
+    add_doc(&t, 1, "b").await;
+    delete_doc(&t, 1).await;
+    enqueue(&t, charge("whose?").ordering_key("mart.Doc:1")).await;
+    add_doc(&t, 1, "a").await;
+    delete_doc(&t, 1).await;
+    deliver(&t).await;
+    for _ in 0..2 {
+        assert_eq!(skipped(&erase(&t, "a").await.unwrap()), ["payment.charge"]);
+    }
+    let report = erase(&t, "a").shared_topics(["payment.*"]).await.unwrap();
+    assert!(report.is_complete(), "{report:?}");
+    assert_erased(&t, "a").await;
+}
+
+#[on_backends(sqlite)]
+async fn a_child_with_the_primary_key_of_its_parent_is_erased(t: Mart) {
+    t.create_table(cover::Entity).await;
+    for (id, tenant) in [(1, "a"), (2, "b")] {
+        add_doc(&t, id, tenant).await;
+        let (id, body) = (Set(id), Set(format!("secret of {tenant}")));
+        let cover = cover::ActiveModel { id, body };
+        cover.insert(&writer(&t)).await.unwrap();
+    }
+    deliver(&t).await;
+    assert!(erase(&t, "a").await.unwrap().is_complete());
+    assert_erased(&t, "a").await;
+    t.execute("DELETE FROM hare_outbox").await;
+    assert!(erase(&t, "b").await.unwrap().is_complete());
+    assert_erased(&t, "b").await;
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn a_namespace_hides_no_event_that_may_be_the_tenants(t: Mart) {
+    let message =
+        |topic: &str, tenant| OutboxMessage::new(topic, &format!("secret of {tenant}")).unwrap();
+    add_doc(&t, 1, "a").await;
+    for message in [
+        message("public.invoice.paid", "a").tenant("a"),
+        message("public.é.paid", "é"),
+        message("public.invoice.sent", "7"),
+        message("public.8.paid", "8"),
+    ] {
+        enqueue(&t, message).await;
+    }
+    deliver(&t).await;
+    for tenant in ["a", "é"] {
+        let report = history::erase_tenant(tenant, &["public", "mart"], &t.db);
+        assert!(report.await.unwrap().is_complete());
+        assert_erased(&t, tenant).await;
+    }
+    let report = history::erase_tenant(7, &["public"], &t.db).await.unwrap();
+    assert_eq!(skipped(&report), ["public.invoice.sent"]);
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn the_schedule_key_of_a_deleted_event_is_removed(t: Mart) {
+    let reminder = charge("").tenant("a").delay(HOUR);
+    enqueue(&t, reminder.schedule_key("secret of a")).await;
+    t.execute("DELETE FROM hare_outbox").await;
+    assert!(erase(&t, "a").await.unwrap().is_complete());
+    assert_erased(&t, "a").await;
+}
+
+#[on_backends(sqlite, matrix(postgres, mariadb, mysql))]
+async fn more_children_than_one_lookup_takes_are_erased(t: Mart) {
+    add_doc(&t, 1, "a").await;
+    add_doc(&t, 2, "b").await;
+    let child = |n: i32| match n % 1_000 {
+        0 => charge("secret of a").ordering_key("mart.Doc:1"),
+        1 => charge("secret of b").ordering_key("mart.Doc:2"),
+        _ => charge("").ordering_key(format!("mart.Doc:-{n}")),
+    };
+    outbox::enqueue_many(&t.db, (0..9_002).map(child))
+        .await
+        .unwrap();
+    t.execute("UPDATE hare_outbox SET published_at = created_at")
+        .await;
+    let report = erase(&t, "a").shared_topics(["payment.*"]).await.unwrap();
+    assert_eq!((report.outbox_events, report.is_complete()), (12, true));
 }
 
 /// Gives each tenant a dead letter, a delivered reminder and two that are not due.

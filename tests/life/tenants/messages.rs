@@ -98,6 +98,27 @@ async fn a_handlers_events_get_the_tenant_of_their_cause(t: Mart) {
     assert_eq!(described(&t).await, expected);
 }
 
+#[on_backends(sqlite)]
+async fn an_event_inherits_no_tenant_that_may_be_another_than_its_own(t: TestDb) {
+    async fn pay_out(db: Connection, _: Vec<ReceivedEvent<Charge>>) -> Result<(), Error> {
+        let payout = TenantTopics::new("seller", 9)?.topic("payout")?;
+        let messages = [&payout, "sum"].map(|topic| OutboxMessage::new(topic, &1).unwrap());
+        outbox::enqueue_many(&db, messages).await.map(drop)
+    }
+    let relay = empty_relay(&t.db).subscribe(Subscription::with_state("pay", writer(&t), pay_out));
+    for (tenants, expected) in [
+        ([9, 9], ["seller.9.payout 9", "sum 9"]),
+        ([7, 7], ["seller.9.payout -", "sum 7"]),
+        ([7, 9], ["seller.9.payout -", "sum -"]),
+    ] {
+        let charges = tenants.map(|tenant| charge("").tenant(tenant));
+        outbox::enqueue_many(&t.db, charges).await.unwrap();
+        testing::flush(&relay).await;
+        let events = described(&t).await;
+        assert_eq!(events[events.len() - 2..], expected);
+    }
+}
+
 #[on_backends(postgres, sqlite)]
 async fn subscriptions_pulls_and_typed_handlers_see_the_tenant(t: TestDb) {
     type Seen = Arc<Mutex<Vec<Option<String>>>>;
@@ -167,7 +188,7 @@ async fn a_failure_handler_gets_each_topic_of_its_type_with_the_tenant(t: TestDb
         let undone = OutboxMessage::new("undone", &failed.event().tenant::<i32>()?)?;
         outbox::enqueue(&db, undone).await.map(drop)
     }
-    let topics = ["received.payment.charge", "public.7.charge"];
+    let topics = ["received.payment.charge", "refund.payment.charge"];
     let payments = || Subscription::typed("payments", refuse).topics(topics);
     let unpaid = || {
         let unpaid = Subscription::with_state("unpaid", writer(&t), undo);
@@ -194,7 +215,11 @@ async fn a_failure_handler_gets_each_topic_of_its_type_with_the_tenant(t: TestDb
     flush(&empty_relay(&t.db).subscribe(unpaid())).await;
     assert_eq!(t.count("hare_outbox WHERE topic = 'undone'").await, 3);
     let error = dead_letters_of(&t, "unpaid").await.remove(0).last_error;
-    assert!(error.unwrap().contains("has the topic `public.7.charge`"));
+    assert!(
+        error
+            .unwrap()
+            .contains("has the topic `refund.payment.charge`")
+    );
 }
 
 #[on_backends(sqlite)]

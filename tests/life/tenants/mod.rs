@@ -40,6 +40,8 @@ entity!(doc, "doc", [], {
 entity!(line, "line", [history, ordering_key = "mart.Doc:{doc_id}"], {
     pub doc_id: i32,
 });
+entity!(cover, "cover", [history, ordering_key = "mart.Doc:{pk}"], {
+});
 
 #[derive(Debug, Serialize, Deserialize)]
 struct Charge {

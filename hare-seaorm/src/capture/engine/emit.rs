@@ -27,6 +27,7 @@ use crate::capture::data::row_change::{RowChange, Snapshot};
 use crate::capture::data::typed_entity::AnyChange;
 use crate::capture::event::draft::Draft;
 use crate::capture::event::key_change::{reject_computed_key_change, reject_key_change};
+use crate::capture::event::tenant::require_padding;
 use crate::capture::event::unchanged::Recording;
 use crate::connection::{CallbackConn, Conn, Kind, RollbackReason, attribution};
 use crate::error::Error;
@@ -61,6 +62,8 @@ pub(crate) struct EventBatch {
     history_only: Vec<usize>,
     /// The only subscription that receives the events, if they belong to its backfill.
     recipient_id: Option<i64>,
+    /// Whether the tenant of an inserted row ends with a space.
+    has_padded_tenant: bool,
 }
 
 impl EventBatch {
@@ -74,6 +77,7 @@ impl EventBatch {
             history_keys: Vec::new(),
             history_only: Vec::new(),
             recipient_id: None,
+            has_padded_tenant: false,
         }
     }
 
@@ -181,6 +185,7 @@ pub(crate) fn build_events(
             .and_then(|snapshot| snapshot.recipient.as_ref());
         batch.recipient_id = recipient.map(|recipient| recipient.subscription_id);
         if entity.code != Code::Sink {
+            batch.has_padded_tenant |= change.inserts_padded_tenant();
             let draft = change.draft(occurred_at, &headers, captured_change.as_ref())?;
             reject_computed_key_change(change, draft.event.ordering_key.as_deref(), occurred_at)?;
             if recipient.is_some_and(|recipient| !recipient.topics.includes(&draft.event.topic)) {
@@ -223,6 +228,9 @@ pub(crate) async fn write_events(
     batch: Result<EventBatch, Error>,
 ) -> Result<SignalBatch, DbErr> {
     let mut batch = batch?;
+    if batch.has_padded_tenant {
+        attribution::as_library(require_padding(conn, batch.entity)).await?;
+    }
     batch.run_callback(Vec::new(), conn).await?;
     let EventBatch {
         entity,

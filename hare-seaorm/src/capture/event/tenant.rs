@@ -6,10 +6,11 @@
 
 use std::any::type_name;
 
-use sea_orm::sea_query::{ExprTrait, ValueType};
-use sea_orm::{Condition, Value};
+use sea_orm::sea_query::{Expr, ExprTrait, Func, Query, ValueType};
+use sea_orm::{Condition, ConnectionTrait, DbErr, Value};
 
-use crate::capture::data::{AnyEntity, Column, RowChange, value_from_json};
+use crate::capture::data::{AnyEntity, Column, Operation, RowChange, value_from_json};
+use crate::connection::Conn;
 use crate::error::Error;
 use crate::event::tenant::{from_segment, to_value};
 
@@ -40,6 +41,31 @@ pub(crate) fn is_one_of(
         .add_option(is_null)
 }
 
+/// Returns the error for an insert whose tenant ends with a space that is not padding. The row's
+/// events would reach the tenant without that space.
+pub(crate) fn trailing_space_error() -> Error {
+    let reason = "it ends with a space, which does not tell tenants apart; trim it";
+    Error::validation("the row's tenant", reason)
+}
+
+/// Fails unless the tenant's column of `entity` ignores trailing spaces.
+pub(crate) async fn require_padding(conn: Conn<'_>, entity: &AnyEntity) -> Result<(), DbErr> {
+    let mut none = Query::select();
+    none.from(entity.table_ref.clone())
+        .exprs(entity.tenant().map(Column::expr))
+        .and_where(Expr::cust("1 = 0"));
+    // The result of `COALESCE` has the type and the collation of the column.
+    let padded = Func::coalesce([none.into(), Expr::cust("'a '")]);
+    let mut select = Query::select();
+    select
+        .expr(Expr::cust("1"))
+        .and_where(padded.eq(Expr::cust("'a'")));
+    match conn.query_one(&select).await? {
+        Some(_) => Ok(()),
+        None => Err(trailing_space_error().into()),
+    }
+}
+
 /// Converts the tenant of a change of `entity` to the caller's type. `value` is `None` if the
 /// change does not show its tenant.
 pub(crate) fn typed_tenant<T: ValueType>(
@@ -68,5 +94,12 @@ impl RowChange<'_> {
     /// Returns the row's tenant, or `None` if the entity has none or the row was not read.
     pub(crate) fn tenant(&self) -> Option<Value> {
         Some(self.after.or(self.before)?.get(self.entity.tenant()?))
+    }
+
+    /// Returns true if this inserts a row whose tenant ends with a space.
+    pub(crate) fn inserts_padded_tenant(&self) -> bool {
+        self.operation == Operation::Insert
+            && self.snapshot.is_none()
+            && matches!(self.tenant(), Some(Value::String(Some(text))) if text.ends_with(' '))
     }
 }

@@ -16,7 +16,6 @@ use crate::capture::event::routing::{OPERATION_TEXTS, topic_parts, topics_for_la
 use crate::error::Error;
 use crate::event::tenant::{self, segment, segment_between};
 use crate::event::topics::{TopicPattern, quote};
-use crate::json::nullable_text;
 
 /// Returns the topics of one tenant's changes of the entity `E`: those of inserts, updates, deletes
 /// and snapshots, also under its former labels.
@@ -149,16 +148,16 @@ impl TenantTopics {
     /// Creates the topics of `tenant`, which can be an integer, a UUID or a string.
     ///
     /// No other topic of the outbox should start with `namespace`. In the tenant, every character
-    /// except ASCII letters, digits, `-` and `_` is percent-encoded.
+    /// except ASCII letters, digits, `-` and `_` is percent-encoded. An event with such a topic
+    /// does not inherit another tenant from its request or its cause.
     ///
     /// # Errors
-    /// Returns [`Error::Validation`] if `tenant` is NULL, or if `namespace` is empty or contains
-    /// `*` or `?`.
+    /// Returns [`Error::Validation`] if `tenant` is NULL or ends with a space, or if `namespace` is
+    /// empty or contains `*` or `?`.
     pub fn new(namespace: &str, tenant: impl Into<Value>) -> Result<Self, Error> {
         require_name("namespace", namespace)?;
-        let tenant = nullable_text(&tenant.into(), "the tenant")?;
-        let null = || Error::validation("the tenant", "it is NULL; pass its id");
-        let tenant = segment(Some(&tenant.ok_or_else(null)?));
+        let tenant = segment(Some(&tenant::required(&tenant.into())?));
+        tenant::NAMESPACES.lock().insert(namespace.to_owned());
         let prefix = format!("{namespace}.{tenant}.");
         Ok(Self { prefix })
     }

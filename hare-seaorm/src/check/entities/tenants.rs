@@ -68,9 +68,9 @@ impl Checker<'_> {
                 _ => "remove its `COLLATE`",
             };
             let message = format!(
-                "the tenant's column `{name}` of `{table}` can treat `Acme` and `acme` as equal, \
-                 but the topics and erasures of `{label}` do not: give each tenant one spelling, \
-                 and {fix}"
+                "the tenant's column `{name}` of `{table}` can treat different texts as equal, \
+                 such as `Acme` and `acme`, but the topics and erasures of `{label}` do not: give \
+                 each tenant one spelling, and {fix}"
             );
             let case = Case::of(label).part(name);
             self.add_case(Finding::LooseTenant, "loose tenant", case, message);

@@ -52,9 +52,9 @@ impl Message {
         // filters.
         headers.retain(|(name, _)| name != REPLAY_ID_HEADER);
         let mut optional = Vec::from_iter(ordering_key);
-        optional.extend(headers.extract_if(.., |(name, _)| *name == TENANT_HEADER));
-        optional.extend(headers.extract_if(.., |(name, _)| *name == UNDO_HEADER));
-        optional.extend(headers.extract_if(.., |(name, _)| *name == TRANSACTION_ID_HEADER));
+        for header in [UNDO_HEADER, TRANSACTION_ID_HEADER, TENANT_HEADER] {
+            optional.extend(headers.extract_if(.., |(name, _)| *name == header));
+        }
         Ok(Self {
             body: escape_json(event.payload().as_str()),
             attributes: to_attributes(headers, optional, &names.name("headers")),

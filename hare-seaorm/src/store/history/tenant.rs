@@ -64,6 +64,23 @@ impl TenantSearch {
         filter(names, self.in_column(names.backend, column))
     }
 
+    /// Returns a filter for the events whose `column` has the tenant in another letter case or with
+    /// padding, or `None` if the tenant is a number.
+    pub(crate) fn similar(&self, names: &TableNames, column: &str) -> Option<EventFilter> {
+        self.tenant.parse::<i128>().err()?;
+        let text = match names.backend {
+            DbBackend::MySql => "CONVERT(o.{column} USING utf8mb4) COLLATE utf8mb4_bin",
+            _ => "CAST(o.{column} AS text)",
+        };
+        let test = sql!(
+            "LOWER(RTRIM({text})) = LOWER({tenant}) AND NOT ({in_column})",
+            text = sql!(text, column = column_name(names.backend, column)),
+            tenant = self.tenant.clone(),
+            in_column = self.in_column(names.backend, column),
+        );
+        Some(filter(names, test))
+    }
+
     /// Compares bytes, so that neither the column's type nor its collation matters. MySQL and
     /// SQLite store a UUID as 16 bytes.
     fn in_column(&self, backend: DbBackend, column: &str) -> Fragment {
@@ -183,13 +200,14 @@ mod tests {
 
     fn every_statement(names: &TableNames) -> Vec<Statement> {
         let search = TenantSearch {
-            tenant: "7".to_owned(),
-            topics: TopicFilter::of_patterns(&["public.7.*"], &[]),
+            tenant: "a".to_owned(),
+            topics: TopicFilter::of_patterns(&["public.a.*"], &[]),
         };
         let filters = [
             TenantSearch::untagged(names, Some("tenant_id")),
             search.likely(names, Some("tenant_id"), 9),
             search.certain(names, "tenant_id"),
+            search.similar(names, "tenant_id").unwrap(),
         ];
         let searches = filters.map(|filter| {
             let search = EventSearch::all(filter, Direction::OldestFirst);

@@ -23,7 +23,7 @@ const PAGE_SIZE: usize = 4_096;
 
 impl Store {
     /// Removes the keys whose events no longer exist.
-    pub(in crate::store) async fn prune_schedule_keys(&self) -> Result<(), Error> {
+    pub(crate) async fn prune_schedule_keys(&self) -> Result<(), Error> {
         // A hidden event would look deleted.
         if !self.sees_all_events().await? {
             return Ok(());

@@ -72,7 +72,7 @@ pub(crate) fn is_library_column(name: &str) -> bool {
 #[derive(Debug, Clone)]
 pub(crate) struct TableNames {
     pub(crate) backend: DbBackend,
-    pub(in crate::store) clock: Clock,
+    pub(crate) clock: Clock,
     /// The quoted table name, qualified with the schema if there is one.
     pub(super) table: String,
     /// The subscription whose queue the statements use instead of the outbox table.

@@ -9,6 +9,7 @@ use super::returned::{ReturnedColumns, RowVersion};
 use super::template::Template;
 use crate::capture::data::{AnyEntity, Operation};
 use crate::capture::event::routing::{tenant_position, topic_parts};
+use crate::capture::event::tenant::trailing_space_error;
 use crate::capture::sql::literal;
 use crate::error::{Error, is_unknown_setting};
 use crate::event::tenant::{NO_TENANT, POSITION_HEADER, TENANT_HEADER};
@@ -17,12 +18,16 @@ use crate::outbox::MAX_KEY_CHARS;
 /// A setting that does not exist. Reading it raises an error that no column of the application can.
 const TOO_LONG: &str = "hare_seaorm.the_tenant_is_too_long_for_its_topic";
 
+/// Like [`TOO_LONG`], for [`trailing_space_error`].
+const TRAILING_SPACE: &str = "hare_seaorm.the_tenant_ends_with_a_space";
+
 /// Matches a character that a segment encodes.
 const ENCODED: &str = "'[^A-Za-z0-9_-]'";
 
 /// SQL for the tenant of a written row.
 struct Tenant {
-    is_null: String,
+    /// The value of the column.
+    value: String,
     text: String,
     /// Whether the text is short, and needs no encoding.
     is_plain: bool,
@@ -40,7 +45,7 @@ impl Tenant {
             key_column_text(returned, column)?
         );
         Some(Self {
-            is_null: format!("{} IS NULL", returned.value(RowVersion::Written, column)?),
+            value: returned.value(RowVersion::Written, column)?,
             text: if is_plain {
                 text
             } else {
@@ -53,8 +58,8 @@ impl Tenant {
     /// Returns SQL for the [segment](crate::event::tenant::segment). It fails if that has more than
     /// `max_chars`.
     fn segment(&self, max_chars: usize) -> String {
-        let Self { is_null, text, .. } = self;
-        let mut cases = format!("WHEN {is_null} THEN '{NO_TENANT}'");
+        let Self { value, text, .. } = self;
+        let mut cases = format!("WHEN {value} IS NULL THEN '{NO_TENANT}'");
         if !self.is_plain {
             let bytes = format!("octet_length(convert_to({text}, 'UTF8'))");
             let kept = format!("length(regexp_replace({text}, {ENCODED}, '', 'g'))");
@@ -104,11 +109,20 @@ pub(super) fn headers(
         sql.push_headers();
         return Some(sql);
     }
-    let Tenant { is_null, text, .. } = Tenant::of(entity, returned)?;
+    let tenant = Tenant::of(entity, returned)?;
+    let Tenant { value, text, .. } = &tenant;
+    // The cast removes the padding of a `char(n)`, and no other space.
+    let check = (operation == Operation::Insert && !tenant.is_plain).then(|| {
+        format!(
+            "WHEN CAST({value} AS text) COLLATE \"C\" LIKE '% ' \
+             THEN current_setting('{TRAILING_SPACE}') "
+        )
+    });
+    let check = check.unwrap_or_default();
     let position = tenant_position(entity, operation.past_tense())
         .map_or_default(|offset| format!("'\"{POSITION_HEADER}\":\"{offset}\",', "));
     sql.push(&format!(
-        "concat(rtrim(concat('{{', CASE WHEN NOT {is_null} \
+        "concat(rtrim(concat('{{', CASE {check}WHEN {value} IS NOT NULL \
          THEN concat('\"{TENANT_HEADER}\":', to_json({text}), ',') END, {position}substr(left("
     ));
     sql.push_headers();
@@ -116,8 +130,11 @@ pub(super) fn headers(
     Some(sql)
 }
 
-/// Returns the refusal that `error` stands for, if the SQL of [`topic`] raised it.
+/// Returns the refusal that `error` stands for, if the SQL of this module raised it.
 pub(super) fn refusal(error: &DbErr) -> Option<Error> {
+    if is_unknown_setting(error, TRAILING_SPACE) {
+        return Some(trailing_space_error());
+    }
     is_unknown_setting(error, TOO_LONG).then(|| {
         let reason = format!("it has more than {MAX_KEY_CHARS} characters; use a shorter tenant");
         Error::validation("the topic with the row's tenant", reason)

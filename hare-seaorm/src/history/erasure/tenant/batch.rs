@@ -9,6 +9,7 @@ use super::report::TenantErasureReport;
 use crate::capture::table_ref;
 use crate::connection::{Conn, Kind};
 use crate::error::Error;
+use crate::event::failure::FAILURE_TOPIC_PREFIX;
 use crate::event::find_header;
 use crate::history::erasure::erased_table::ErasedTable;
 use crate::outbox;
@@ -16,6 +17,7 @@ use crate::relay::{OutboxHandle, Scope};
 use crate::store::history::{self as store, StoredEvent};
 use crate::store::operate::dead_letters::FailedEventFilter;
 use crate::store::queue::publish::EventRef;
+use crate::store::sql::conventions::erased::is_erased;
 use crate::store::write::not_before;
 
 /// The undelivered events that an erasure may remove.
@@ -25,24 +27,32 @@ pub(super) struct Discards {
     pub(super) dead_letters: bool,
 }
 
-/// An event of the tenant.
+/// An event that may belong to the tenant.
 #[derive(Clone)]
 pub(super) struct Found {
     pub(super) event: EventRef,
     pub(super) topic: String,
-    pub(super) is_scheduled: bool,
+    is_scheduled: bool,
+    /// False for a failure event, which has only ids and names, and for an erased change.
+    pub(super) may_have_data: bool,
+    /// Whether it is not to be erased yet, because it shows the owner of an event that remains.
+    pub(super) is_needed: bool,
     /// The ordering key, if only that shows the tenant.
     pub(super) parent: Option<String>,
 }
 
 impl Found {
     pub(super) fn new(event: &StoredEvent, parent: Option<String>) -> Self {
+        let topic = event.topic.clone().unwrap_or_default();
         Self {
             event: EventRef {
                 sequence: event.sequence,
                 id: event.id,
             },
-            topic: event.topic.clone().unwrap_or_default(),
+            may_have_data: !topic.starts_with(FAILURE_TOPIC_PREFIX)
+                && !is_erased(event.id, &event.payload, &event.headers),
+            is_needed: false,
+            topic,
             is_scheduled: find_header(event.headers.as_str(), not_before::HEADER).is_some(),
             parent,
         }
@@ -70,8 +80,9 @@ pub(super) async fn erase(
         awaited = target.keep_delivered(conn, &mut delivered).await?;
         report.discarded += delivered.len().saturating_sub(before);
     }
-    report.undelivered += awaited.0 + delivered.len();
-    report.dead_letters += awaited.1;
+    let needed = found.extract_if(.., |it| it.is_needed && delivered.contains(&it.event));
+    let needed = needed.map(|it| it.event).collect_vec();
+    delivered.retain(|it| !needed.contains(it));
     if discards.is_some() && !delivered.is_empty() {
         let scheduled = found
             .iter()
@@ -85,8 +96,9 @@ pub(super) async fn erase(
         });
         delivered = erased.await?;
     }
-    // The others were queued again meanwhile.
-    report.undelivered -= delivered.len();
+    // This includes the events that were queued again meanwhile.
+    report.undelivered += found.len() - delivered.len() - awaited.1;
+    report.dead_letters += awaited.1;
     if target.is_outbox {
         report.outbox_events += delivered.len();
     } else {
@@ -98,6 +110,16 @@ pub(super) async fn erase(
     Ok(found)
 }
 
+pub(super) fn handle_of(
+    pool: &DatabaseConnection,
+    target: &ErasedTable,
+) -> OutboxHandle<outbox::Entity> {
+    let mut handle = OutboxHandle::new(pool.clone().into(), Scope::Outbox);
+    handle.set_table(table_ref(&target.table));
+    handle.clock = target.names.clock.clone();
+    handle
+}
+
 /// Cancels or deletes those of the `awaited` events that `discards` allows.
 async fn discard(
     pool: &DatabaseConnection,
@@ -105,8 +127,7 @@ async fn discard(
     awaited: &[&Found],
     discards: Discards,
 ) -> Result<(), Error> {
-    let mut handle = OutboxHandle::<outbox::Entity>::new(pool.clone().into(), Scope::Outbox);
-    handle.set_table(table_ref(&target.table));
+    let handle = handle_of(pool, target);
     let store = handle.store();
     if discards.dead_letters {
         let filter = FailedEventFilter {

@@ -27,9 +27,9 @@ use crate::capture::TableName;
 use crate::capture::schema::registration::custom_outboxes;
 use crate::connection::{Conn, Kind, attribution};
 use crate::error::{ConfigError, Error};
-use crate::event::tenant;
 use crate::event::topics::{TopicFilter, parse_patterns};
 use crate::outbox;
+use crate::store::sql::clock::Clock;
 
 /// Permanently erases a tenant's delivered events from every outbox of this program, and its
 /// changes from `hare_history`. The erasure runs when you await the result.
@@ -44,20 +44,26 @@ use crate::outbox;
 ///   invoice's lines. If the row has no event left, the call reads it from its table.
 /// - The failure events and `hare.disabled` events that these have caused.
 ///
-/// The report lists the topic of every other event, unless that belongs to another tenant.
-/// [Declare](EraseTenant::shared_topics) those that hold no tenant's data.
+/// The report lists the topic of every other event, unless that belongs to a tenant that differs in
+/// more than letter case. [Declare](EraseTenant::shared_topics) those that hold no tenant's data.
+///
+/// Two attributions can be wrong. If a row has moved to another tenant and its changes have since
+/// expired, its children's older events count as the new tenant's. And if tenants are texts, the
+/// `invoice` of `public.invoice.paid` counts as one, so a namespace must have no such topic.
 ///
 /// An event loses its payload, headers, keys and failed attempts. Its id, topic, times and custom
 /// columns remain until a cleanup deletes it. Replays and new subscriptions skip it. A listener or
 /// pull that has yet to read it is asked to reload. The audit log of operator actions is not
-/// changed, and can name topics and schedule keys.
+/// changed, and can name topics and schedule keys. Nor are the
+/// [recent errors](crate::Subscription::disable_after) of a subscription, which the log has too.
 ///
 /// Delete the tenant's rows first, because the events of those deletes contain the data again.
 /// Undelivered events are left as they are, so repeat the call until the report
 /// [is complete](TenantErasureReport::is_complete).
 ///
-/// The call scans each table twice, or three times if it has a tenant's column, and reads every
-/// event without a tenant. On a pool, each transaction erases at most 256 events.
+/// The call scans each table twice, or four times if it has a tenant's column, and reads every
+/// event without a tenant. Without an index of the ordering keys, it scans them again for each
+/// 8,192 such events. On a pool, each transaction erases at most 256 events.
 ///
 /// ```
 /// # use hare_seaorm::{Error, history};
@@ -106,6 +112,7 @@ pub fn erase_tenant<'a>(
         shared_topics: Vec::new(),
         kept_columns: Vec::new(),
         discards: Discards::default(),
+        clock: Clock::default(),
         on_progress: Some(&|_| ()),
     }
 }
@@ -125,6 +132,7 @@ pub struct EraseTenant<'a> {
     shared_topics: Vec<String>,
     kept_columns: Vec<String>,
     discards: Discards,
+    clock: Clock,
     /// Gets the number of erased events after each batch. Without it, they are only counted.
     pub(crate) on_progress: Option<&'a (dyn Fn(usize) + Sync)>,
 }
@@ -164,9 +172,15 @@ impl EraseTenant<'_> {
         self
     }
 
+    /// Sets a test clock, by which the erasure decides whether a scheduled event is due.
+    #[cfg(feature = "testing")]
+    pub fn clock(mut self, clock: crate::store::sql::clock::TestClock) -> Self {
+        self.clock = clock.into();
+        self
+    }
+
     async fn run(self) -> Result<TenantErasureReport, Error> {
-        let tenant = tenant::required(&self.tenant)?;
-        let selector = TenantSelector::new(tenant, &self.namespaces, self.fields)?;
+        let selector = TenantSelector::new(&self.tenant, &self.namespaces, self.fields)?;
         let shared = match self.shared_topics.as_slice() {
             [] => Vec::new(),
             texts => parse_patterns("shared_topics", texts)
@@ -186,6 +200,7 @@ impl EraseTenant<'_> {
             selector: &selector,
             shared: TopicFilter::including(shared),
             discards: self.discards,
+            clock: self.clock,
             on_progress: self.on_progress,
         };
         let mut report = attribution::as_library(erasure.run(self.outboxes)).await?;

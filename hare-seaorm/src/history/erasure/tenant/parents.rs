@@ -7,10 +7,11 @@
 use std::collections::{BTreeMap, HashMap};
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbErr};
+use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::selector::{Owner, TenantSelector, members_of, plain_text, tenant_of};
+use super::selector::{Owner, TenantSelector, images_of, plain_text, tenant_of};
 use crate::capture::event::routing::shorten;
 use crate::capture::event::tenant::parse_text;
 use crate::capture::{
@@ -22,6 +23,10 @@ use crate::history::change::Change;
 use crate::history::scanner::Scanner;
 use crate::json::value_text;
 use crate::store::history::{Direction, EventFilter, EventSearch, MAX_LOCKED_EVENTS, StoredEvent};
+
+/// The number of events whose parents are looked up together. Without the optional index of the
+/// ordering keys, each lookup scans the table.
+pub(super) const MAX_CHILDREN: usize = 8_192;
 
 /// The number of keys after which they are forgotten, to bound the memory.
 const MAX_KNOWN_KEYS: usize = 100_000;
@@ -50,18 +55,21 @@ impl<'a> Parents<'a> {
         }
     }
 
-    /// Looks up the parents with `keys`, of which there are at most [`MAX_LOCKED_EVENTS`].
+    /// Looks up the parents with `keys`, of which there are at most [`MAX_CHILDREN`].
     pub(super) async fn load(&mut self, mut keys: Vec<String>) -> Result<(), DbErr> {
         if self.by_key.len() > MAX_KNOWN_KEYS {
             self.by_key.clear();
         }
         keys.retain(|key| !self.by_key.contains_key(key));
-        if keys.is_empty() {
-            return Ok(());
-        }
         (self.by_key).extend(keys.iter().map(|key| (key.clone(), Changes::new())));
-        for table in &self.tables {
-            let search = EventSearch::all(EventFilter::Keys(keys.clone()), Direction::OldestFirst);
+        // MySQL has the index, and needs much memory for each parameter.
+        let per_search = match self.conn.backend() {
+            DbBackend::MySql => MAX_LOCKED_EVENTS,
+            _ => MAX_CHILDREN,
+        };
+        let searches = Vec::from_iter(keys.chunks(per_search).cartesian_product(&self.tables));
+        for (keys, table) in searches {
+            let search = EventSearch::all(EventFilter::Keys(keys.to_vec()), Direction::OldestFirst);
             let mut scanner = Scanner::new(self.conn, table, search, MAX_LOCKED_EVENTS);
             while let Some(events) = scanner.next_events().await? {
                 for event in events {
@@ -78,9 +86,11 @@ impl<'a> Parents<'a> {
         }
         keys.retain(|key| self.by_key[key].is_empty());
         for entity in all_captured().filter(|_| self.selector.fields.is_none()) {
-            for (key, owner) in self.read_rows(entity, &keys).await? {
-                let now = Changes::from([(Uuid::max(), (owner, false))]);
-                self.by_key.insert(key, now);
+            for keys in keys.chunks(MAX_LOCKED_EVENTS) {
+                for (key, owner) in self.read_rows(entity, keys).await? {
+                    let now = Changes::from([(Uuid::max(), (owner, false))]);
+                    self.by_key.insert(key, now);
+                }
             }
         }
         Ok(())
@@ -124,9 +134,11 @@ impl<'a> Parents<'a> {
     }
 
     /// Returns the owner of the event `id` by its [loaded](Self::load) `key`.
-    pub(super) fn owner(&self, key: &str, id: Uuid) -> Option<Owner> {
+    pub(super) fn owner(&self, key: &str, id: Uuid, is_delete: bool) -> Option<Owner> {
         let changes = self.by_key.get(key)?;
         match (changes.range(..id).next_back(), changes.range(id..).next()) {
+            // A cascade's events have later ids than the delete that has caused them.
+            (Some((_, before)), Some((_, (_, true)))) if is_delete => Some(before.0),
             (Some((_, before)), Some((_, after))) if before.0 != after.0 => Some(Owner::Doubtful),
             // An earlier row with this key has left no event.
             (None, Some((_, (_, true)))) => None,
@@ -135,33 +147,37 @@ impl<'a> Parents<'a> {
     }
 }
 
-/// Returns true if no row other than that of `change` has `key` as its own.
+/// Returns the ordering key that the row of `change` has by default.
+fn default_key(change: &Change) -> String {
+    format!("{}:{}", change.model, change.pk.as_str().trim_matches('"'))
+}
+
+/// Returns true if no other row of the entity of `change` can have `key`.
 fn is_own_key(key: &str, change: &Change) -> bool {
-    let id = change.pk.as_str().trim_matches('"');
-    key == format!("{}:{id}", change.model) || change.entity().is_some_and(|it| !it.may_share_key())
+    key == default_key(change) || change.entity().is_some_and(|it| !it.may_share_key())
 }
 
 /// Returns the ordering key of the parent of `event`, which is `change` if it is one.
 pub(super) fn parent_key(event: &StoredEvent, change: Option<&Change>) -> Option<String> {
-    let stored = event.ordering_key.as_deref();
+    let mut key = event.ordering_key.clone();
     let Some(change) = change else {
-        return stored.map(str::to_owned);
+        return key;
     };
     // A copy in `hare_history` has its row's own key.
-    let copied = |it: &&AnyEntity| it.history.is_some() && change.location.outbox.is_history();
-    let Some(entity) = change.entity().filter(copied) else {
-        return Some(stored.filter(|key| !is_own_key(key, change))?.to_owned());
-    };
-    let row = members_of(change);
-    let text = |piece: &Piece| match piece {
-        Piece::Column(field) => plain_text(row.get(*field)?),
-        _ => piece_text(entity, &entity.label, "", piece),
-    };
-    let template =
-        (entity.ordering_key.as_deref()).filter(|_| entity.ordering_key_with.is_none())?;
-    template
-        .iter()
-        .map(text)
-        .collect::<Option<_>>()
-        .map(shorten)
+    if let Some(entity) = change.entity()
+        && entity.history.is_some()
+        && change.location.outbox.is_history()
+    {
+        let images = images_of(change);
+        let text = |piece: &Piece| match piece {
+            Piece::Column(field) => plain_text(images.iter().find_map(|it| it.get(*field))?),
+            Piece::PrimaryKey => plain_text(&change.pk.parse::<Box<RawValue>>().ok()?),
+            _ => piece_text(entity, &entity.label, "", piece),
+        };
+        let template = entity.ordering_key.as_deref();
+        let template = template.filter(|_| entity.ordering_key_with.is_none())?;
+        let texts: Option<String> = template.iter().map(text).collect();
+        key = texts.map(shorten);
+    }
+    key.filter(|key| *key != default_key(change))
 }

@@ -7,20 +7,22 @@
 //! could not find the owner of those events otherwise.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::mem::take;
 
 use itertools::Itertools;
 use sea_orm::{DbBackend, DbErr};
+use uuid::Uuid;
 
 use super::batch::{self, Discards, Found};
-use super::parents::{Parents, parent_key};
+use super::parents::{MAX_CHILDREN, Parents, parent_key};
 use super::report::TenantErasureReport;
 use super::selector::{Owner, TenantSelector, tenant_of};
 use crate::capture::schema::tenant_topics::find_segment;
+use crate::capture::{Operation, TableName, all_captured};
 #[cfg(feature = "rbac")]
-use crate::capture::{Operation, check_permission, table_ref};
-use crate::capture::{TableName, all_captured};
-use crate::connection::Conn;
-use crate::error::{ConfigError, Error, is_unknown_table};
+use crate::capture::{check_permission, table_ref};
+use crate::connection::{Conn, Kind};
+use crate::error::{ConfigError, Error, is_unknown_database, is_unknown_table};
 use crate::event::failure::FAILURE_TOPIC_PREFIX;
 use crate::event::topics::{DISABLED_TOPIC, TopicFilter};
 use crate::history::change::Change;
@@ -29,12 +31,12 @@ use crate::history::erasure::erased_table::ErasedTable;
 use crate::history::erasure::{erase_error, reference};
 use crate::history::scanner::Scanner;
 use crate::history::source::{check_erasable, check_source, table_names};
-use crate::outbox;
 use crate::store::catalog::{column_names, table_exists};
 use crate::store::history::{
     self as store, Direction, EventFilter, EventSearch, FailureOf, StoredEvent, TenantSearch,
 };
-use crate::store::sql::conventions::erased::{TOMBSTONE, is_erased};
+use crate::store::sql::clock::Clock;
+use crate::store::sql::conventions::erased::TOMBSTONE;
 use crate::store::sql::table::is_library_column;
 
 /// An erasure of a tenant from some outboxes and from `hare_history`.
@@ -43,6 +45,7 @@ pub(super) struct Erasure<'a> {
     pub(super) selector: &'a TenantSelector,
     pub(super) shared: TopicFilter,
     pub(super) discards: Discards,
+    pub(super) clock: Clock,
     /// `None` if the events are only counted.
     pub(super) on_progress: Option<&'a (dyn Fn(usize) + Sync)>,
 }
@@ -79,7 +82,8 @@ impl Erasure<'_> {
                 continue;
             }
             self.check(&table).await?;
-            let target = ErasedTable::new(self.conn, &table);
+            let mut target = ErasedTable::new(self.conn, &table);
+            target.names.clock = self.clock.clone();
             let columns = column_names(self.conn, &target.names).await;
             let mut columns = columns.map_err(erase_error)?;
             let column = candidates.into_iter().find(|it| columns.contains(it));
@@ -100,6 +104,13 @@ impl Erasure<'_> {
             }
             for (table, last) in tables.iter().zip(ends) {
                 self.second_pass(table, last, &mut state).await?;
+                // The key of a deleted dead letter has no event that could show its owner.
+                if let (Kind::Pool(pool), Some(_)) = (self.conn.kind(), self.on_progress)
+                    && table.target.is_outbox
+                {
+                    let store = batch::handle_of(pool, &table.target).store();
+                    store.prune_schedule_keys().await?;
+                }
             }
             Ok(())
         };
@@ -132,20 +143,24 @@ impl Erasure<'_> {
         )
     }
 
-    /// Returns the sequence of the last change that it has left to the second pass.
+    /// Returns the sequence of the last event that it has left to the second pass.
     async fn first_pass(
         &self,
         table: &Table,
         parents: &mut Parents<'_>,
         state: &mut State,
     ) -> Result<i64, DbErr> {
-        let (target, mut last) = (&table.target, 0);
+        let (target, mut last, mut children) = (&table.target, 0, Vec::new());
         let filter = TenantSearch::untagged(&target.names, table.column.as_deref());
         let mut scanner = self.scanner(table, filter);
         while let Some(mut events) = scanner.next_events().await? {
             events.retain(|event| event.payload.as_str() != TOMBSTONE);
             let causes = self.causes_of(target, &events).await?;
-            let (mut found, mut children) = (Vec::new(), Vec::new());
+            if children.len() + events.len() > MAX_CHILDREN {
+                self.erase_children(target, take(&mut children), parents, state)
+                    .await?;
+            }
+            let mut found = Vec::new();
             for event in &events {
                 let cause = causes.get(&event.id);
                 let subject = cause.unwrap_or(event);
@@ -158,34 +173,39 @@ impl Erasure<'_> {
                     Some(self.selector.of_segment(&topic[segment]))
                 });
                 match owner {
-                    // The second pass finds a custom event by its topic.
-                    Some(Owner::Tenant) if cause.is_none() => {
-                        last = change.map_or(last, |_| event.sequence);
-                    }
-                    Some(owner) => self.sort(event, owner, None, &mut found, state),
+                    Some(Owner::Tenant) if cause.is_none() => last = event.sequence,
+                    Some(owner) => found.push((Found::new(event, None), owner)),
                     None => {
-                        children.push((event, subject.id, parent_key(subject, change.as_ref())))
+                        let key = parent_key(subject, change.as_ref());
+                        let is_delete = change.is_some_and(|it| it.operation == Operation::Delete);
+                        children.push((Found::new(event, key), subject.id, is_delete));
                     }
                 }
             }
-            let keys = children.iter().filter_map(|(_, _, key)| key.clone());
-            parents.load(keys.unique().collect()).await?;
-            for (event, id, key) in children {
-                let owner = key.as_deref().and_then(|key| parents.owner(key, id));
-                self.sort(
-                    event,
-                    owner.unwrap_or(Owner::Doubtful),
-                    key,
-                    &mut found,
-                    state,
-                );
-            }
-            if target.is_outbox {
-                self.erase_copies(&found, state).await?;
-            }
-            self.erase(target, found, state).await?;
+            self.sort_and_erase(target, found, true, state).await?;
         }
+        self.erase_children(target, children, parents, state)
+            .await?;
         Ok(last)
+    }
+
+    /// Erases the `children` whose parents belong to the tenant. Each has the id that dates it, and
+    /// whether it is a delete.
+    async fn erase_children(
+        &self,
+        target: &ErasedTable,
+        children: Vec<(Found, Uuid, bool)>,
+        parents: &mut Parents<'_>,
+        state: &mut State,
+    ) -> Result<(), DbErr> {
+        let keys = children.iter().filter_map(|(it, ..)| it.parent.clone());
+        parents.load(keys.unique().collect()).await?;
+        let with_owner = |(child, id, is_delete): (Found, _, _)| {
+            let owner = (child.parent.as_ref()).and_then(|key| parents.owner(key, id, is_delete));
+            (child, owner.unwrap_or(Owner::Doubtful))
+        };
+        let found = children.into_iter().map(with_owner).collect();
+        self.sort_and_erase(target, found, true, state).await
     }
 
     /// Returns the cause of each failure event and `hare.disabled` event, by that event's id.
@@ -193,7 +213,7 @@ impl Erasure<'_> {
         &self,
         target: &ErasedTable,
         events: &[StoredEvent],
-    ) -> Result<HashMap<uuid::Uuid, StoredEvent>, DbErr> {
+    ) -> Result<HashMap<Uuid, StoredEvent>, DbErr> {
         let cause_id = |event: &StoredEvent| {
             let topic = event.topic.as_deref()?;
             (topic == DISABLED_TOPIC || topic.starts_with(FAILURE_TOPIC_PREFIX)).then_some(())?;
@@ -216,55 +236,59 @@ impl Erasure<'_> {
     /// `last` is the result of the first pass.
     async fn second_pass(&self, table: &Table, last: i64, state: &mut State) -> Result<(), DbErr> {
         let (Table { target, column }, search) = (table, &self.selector.search);
-        let likely = (search.likely(&target.names, column.as_deref(), last), false);
-        let certain = (column.as_ref()).map(|it| (search.certain(&target.names, it), true));
-        for (filter, is_certain) in [likely].into_iter().chain(certain) {
+        let mut searches = vec![(search.likely(&target.names, column.as_deref(), last), None)];
+        if let Some(column) = column {
+            searches.push((search.certain(&target.names, column), Some(Owner::Tenant)));
+            let similar = search.similar(&target.names, column);
+            searches.extend(similar.map(|it| (it, Some(Owner::Doubtful))));
+        }
+        for (filter, in_column) in searches {
             let mut scanner = self.scanner(table, filter);
             while let Some(events) = scanner.next_events().await? {
                 let mut found = Vec::new();
                 for event in events.iter().filter(|it| it.payload.as_str() != TOMBSTONE) {
                     let change = Change::from_stored(&target.table, event.clone());
-                    let owner = match is_certain {
-                        true => Some(Owner::Tenant),
-                        false => self.selector.owner(event, change.as_ref()),
-                    };
-                    let is_needed = change.is_some()
+                    let owner = in_column.or_else(|| self.selector.owner(event, change.as_ref()));
+                    let mut it = Found::new(event, None);
+                    it.is_needed = change.is_some()
                         && (event.ordering_key.iter()).any(|it| state.needed_parents.contains(it));
-                    if let Some(owner) = owner.filter(|_| !is_needed) {
-                        self.sort(event, owner, None, &mut found, state);
-                    }
+                    found.extend(owner.map(|owner| (it, owner)));
                 }
-                if is_certain {
-                    self.erase_copies(&found, state).await?;
-                }
-                self.erase(target, found, state).await?;
+                self.sort_and_erase(target, found, in_column.is_some(), state)
+                    .await?;
             }
         }
         Ok(())
     }
 
-    /// Adds `event` to `found` or to the skipped topics, unless it is another tenant's.
-    fn sort(
+    /// Erases the tenant's `events`, and reports the doubtful ones. `with_copies` is true if their
+    /// copies in `hare_history` may not show their owner.
+    async fn sort_and_erase(
         &self,
-        event: &StoredEvent,
-        owner: Owner,
-        parent: Option<String>,
-        found: &mut Vec<Found>,
+        target: &ErasedTable,
+        events: Vec<(Found, Owner)>,
+        with_copies: bool,
         state: &mut State,
-    ) {
-        let topic = event.topic.as_deref().unwrap_or_default();
-        // A failure event has only ids and names, and an erased change has no values.
-        let may_have_data = || {
-            !topic.starts_with(FAILURE_TOPIC_PREFIX)
-                && !is_erased(event.id, &event.payload, &event.headers)
-        };
-        match owner {
-            Owner::Tenant => found.push(Found::new(event, parent)),
-            Owner::Doubtful if !self.shared.includes(topic) && may_have_data() => {
-                state.report.skipped_topics.insert(topic.to_owned());
+    ) -> Result<(), DbErr> {
+        let mut found = Vec::new();
+        for (event, owner) in events {
+            match owner {
+                Owner::Tenant => found.push(event),
+                Owner::Doubtful if event.may_have_data && !self.shared.includes(&event.topic) => {
+                    state.report.skipped_topics.insert(event.topic);
+                    // Without the tenant's changes, the next call could take it for another's.
+                    state.needed_parents.extend(event.parent);
+                }
+                Owner::Doubtful | Owner::Other => {}
             }
-            Owner::Doubtful | Owner::Other => {}
         }
+        for found in found.chunks(store::MAX_LOCKED_EVENTS) {
+            if with_copies && target.is_outbox {
+                self.erase_copies(found, state).await?;
+            }
+            self.erase(target, found.to_vec(), state).await?;
+        }
+        Ok(())
     }
 
     async fn erase(
@@ -293,25 +317,25 @@ impl Erasure<'_> {
         let mut copies = store::read_payloads(self.conn, &history.names, &ids).await?;
         copies.retain(|copy| copy.payload.as_str() != TOMBSTONE);
         let copies = copies.iter().map(reference).filter_map(|event| {
-            let original = found.iter().find(|it| it.event.id == event.id)?.clone();
-            Some(Found { event, ..original })
+            let mut copy = found.iter().find(|it| it.event.id == event.id)?.clone();
+            copy.event = event;
+            Some(copy)
         });
         self.erase(&history, copies.collect(), state).await
     }
 }
 
 /// Returns false if the catalog lacks `table`. MySQL's also [hides] the tables that the role has no
-/// privileges on, so a built-in table is read there, which then fails.
+/// privileges on, so the table is read there, which then fails.
 ///
 /// [hides]: https://dev.mysql.com/doc/refman/8.4/en/information-schema-introduction.html
 async fn exists(conn: Conn<'_>, table: &TableName) -> Result<bool, DbErr> {
     let names = table_names(conn, table);
-    let built_in = [TableName::of::<Entity>(), TableName::of::<outbox::Entity>()];
-    if conn.backend() != DbBackend::MySql || !built_in.contains(table) {
+    if conn.backend() != DbBackend::MySql {
         return table_exists(conn, &names).await;
     }
     match store::oldest_keys(conn, &names, 0).await {
-        Err(error) if is_unknown_table(&error) => Ok(false),
+        Err(error) if is_unknown_table(&error) || is_unknown_database(&error) => Ok(false),
         result => result.map(|_| true),
     }
 }

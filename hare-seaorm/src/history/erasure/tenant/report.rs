@@ -16,26 +16,26 @@ pub struct TenantErasureReport {
     pub history_events: usize,
     /// The topics of the erased events.
     pub topics: BTreeSet<String>,
-    /// How many of the `outbox_events` were cancelled, or deleted as dead letters.
+    /// The number of events that this call cancelled, or deleted as dead letters.
     pub discarded: usize,
     /// The number of events that remain because they are pending or scheduled, in an outbox or in
     /// any subscription. It excludes dead letters. While a new subscription is to copy the retained
     /// events, all events of its outbox count.
     ///
-    /// If such an event or a dead letter belongs to the tenant only by its ordering key, the
-    /// changes of the row with that key remain too. They are not counted.
+    /// If such an event, a dead letter or a skipped event has no tenant, the changes of the row
+    /// with its ordering key remain too. They are not counted.
     pub undelivered: usize,
     /// The number of events that remain because they are dead letters.
     pub dead_letters: usize,
     /// The topics of the undelivered events and the dead letters.
     pub undelivered_topics: BTreeSet<String>,
     /// The topics of the events that may hold the tenant's data, and were left alone. They have no
-    /// tenant, or have it in another letter case, or their topic names another.
+    /// tenant, or have it in another letter case.
     ///
     /// Pass their namespace, erase their rows, wait for their retention, or declare them as
     /// [shared](crate::history::EraseTenant::shared_topics).
     pub skipped_topics: BTreeSet<String>,
-    /// The outboxes that the database lacks or, on MariaDB and MySQL, hides from the role.
+    /// The outboxes that the database lacks.
     pub skipped_tables: BTreeSet<String>,
     /// The outboxes' custom columns, except for the tenant's and the
     /// [kept](crate::history::EraseTenant::keep_columns) ones. To clear one, update the events by

@@ -3,12 +3,16 @@
 //! The header decides. Without one, the row in a change does, because the change may predate the
 //! tenant's declaration or have a backfill's topic. The topic decides last.
 
+use sea_orm::Value;
 use serde_json::value::RawValue;
+use uuid::Uuid;
 
 use crate::capture::event::routing::tenant_in;
 use crate::capture::{AnyEntity, Column, OPERATION_TEXTS, TenantTopics};
 use crate::error::Error;
-use crate::event::tenant::{self, from_segment, segment_between, unpadded};
+use crate::event::tenant::{
+    self, NO_TENANT, from_segment, segment_after, segment_between, unpadded,
+};
 use crate::event::topics::{TopicFilter, TopicPattern};
 use crate::history::change::Change;
 use crate::history::change::image::{Image, parse_object};
@@ -27,18 +31,34 @@ pub(super) enum Owner {
 /// Selects the events of one tenant, by the entities of this program or by the names of fields.
 pub(super) struct TenantSelector {
     pub(super) search: TenantSearch,
-    /// Each ends with a dot.
     namespaces: Vec<String>,
     /// The names of the tenant's field in any row, if the entities are unknown.
     pub(super) fields: Option<Vec<String>>,
+    /// The form of all tenants, unless they are texts.
+    form: Option<Form>,
+}
+
+#[derive(PartialEq)]
+enum Form {
+    Integer,
+    Uuid,
+}
+
+fn form_of(text: &str) -> Option<Form> {
+    let integer = text.parse::<i128>().map(|_| Form::Integer);
+    (integer.ok()).or_else(|| Uuid::try_parse(text).ok().map(|_| Form::Uuid))
 }
 
 impl TenantSelector {
     pub(super) fn new(
-        tenant: String,
+        value: &Value,
         namespaces: &[String],
         fields: Option<Vec<String>>,
     ) -> Result<Self, Error> {
+        let tenant = tenant::required(value)?;
+        // The command line passes every tenant as a string.
+        let is_text = matches!(value, Value::String(_)) && fields.is_none();
+        let form = form_of(&tenant).filter(|_| !is_text);
         let mut patterns = Vec::new();
         for namespace in namespaces {
             let prefix = TenantTopics::new(namespace, tenant.as_str())?.prefix;
@@ -48,8 +68,9 @@ impl TenantSelector {
         let topics = TopicFilter::including(patterns);
         Ok(Self {
             search: TenantSearch { tenant, topics },
-            namespaces: namespaces.iter().map(|it| format!("{it}.")).collect(),
+            namespaces: namespaces.to_vec(),
             fields,
+            form,
         })
     }
 
@@ -58,15 +79,13 @@ impl TenantSelector {
         let topic = event.topic.as_deref().unwrap_or_default();
         let in_header = tenant::read(event.headers.as_str()).map(|it| self.compare(Some(&it)));
         let own = in_header.or_else(|| self.of_change(change?, topic));
-        let in_namespace = self.namespaces.iter().filter_map(|namespace| {
-            let (segment, _) = topic.strip_prefix(namespace)?.split_once('.')?;
-            Some(self.of_segment(segment))
-        });
-        match (in_namespace.max(), own) {
-            // One tenant's handler has written it for another.
-            (Some(Owner::Other), Some(Owner::Tenant)) if change.is_none() => Some(Owner::Doubtful),
-            (in_namespace, own) => in_namespace.max(own),
-        }
+        let segments = (self.namespaces.iter()).filter_map(|it| segment_after(topic, it));
+        // A namespace can also have topics without a tenant, such as `public.invoice.paid`.
+        let may_be_tenant =
+            |it: &&str| self.form.is_none() || self.form == form_of(it) || *it == NO_TENANT;
+        let owners = segments.filter(may_be_tenant).map(|it| self.of_segment(it));
+        let owners = owners.filter(|it| *it != Owner::Other || change.is_none());
+        owners.max().max(own)
     }
 
     /// Compares `other` with the tenant. `None` is NULL.
@@ -84,8 +103,13 @@ impl TenantSelector {
     }
 
     fn of_change(&self, change: &Change, topic: &str) -> Option<Owner> {
-        let members = members_of(change);
-        let of_field = |name: &str| Some(self.compare(plain_text(members.get(name)?).as_deref()));
+        let of_value = |value: &RawValue| self.compare(plain_text(value).as_deref());
+        // A row could change its tenant before that was declared.
+        let images = images_of(change);
+        let of_field = |name: &str| {
+            let values = images.iter().filter_map(|image| image.get(name));
+            values.map(|it| of_value(it)).max()
+        };
         // The entity may have had the default template when it wrote the event.
         let by_default = || {
             let start = format!("{}.", change.model.to_lowercase());
@@ -101,24 +125,19 @@ impl TenantSelector {
         let entity = change.entity()?;
         let column = tenant_of(entity)?;
         let in_row = match column.is_key && entity.key().len() == 1 {
-            true => change.pk.parse::<Box<RawValue>>().ok(),
-            false => members.get(column.field).cloned(),
+            true => (change.pk.parse::<Box<RawValue>>().ok()).map(|it| of_value(&it)),
+            false => of_field(column.field),
         };
         (in_row.filter(|_| column.json_with.is_none()))
-            .map(|value| self.compare(plain_text(&value).as_deref()))
             .or_else(|| Some(self.of_segment(tenant_in(entity, topic)?)))
             .or_else(by_default)
     }
 }
 
-/// Returns the fields of the row of `change`, including those of a composite key.
-pub(super) fn members_of(change: &Change) -> Image {
-    let objects = [
-        change.before.as_ref(),
-        change.after.as_ref(),
-        Some(&change.pk),
-    ];
-    objects.into_iter().flat_map(parse_object).collect()
+/// Returns the row of `change` after and before it, and the fields of a composite key.
+pub(super) fn images_of(change: &Change) -> [Image; 3] {
+    let (after, before) = (change.after.as_ref(), change.before.as_ref());
+    [after, before, Some(&change.pk)].map(parse_object)
 }
 
 /// Returns the text that a JSON value has in a topic or an ordering key, or `None` for `null`.
