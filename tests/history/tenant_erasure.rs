@@ -454,7 +454,9 @@ async fn the_manuals_grants_suffice_and_a_hidden_table_is_an_error(t: Crm) {
         role.grant_only(&[&grants[..], &["SELECT ON *.*"]].concat())
             .await;
     }
-    let report = history::erase_tenant("1", &[], &role.db).await.unwrap();
+    // A global privilege applies only to new sessions.
+    let db = sea_orm::Database::connect(&role.url).await.unwrap();
+    let report = history::erase_tenant("1", &[], &db).await.unwrap();
     assert!(report.is_complete(), "{report:?}");
     assert!(stored(&t).await.iter().all(|(_, it)| is_tombstone(it)));
     role.drop().await;

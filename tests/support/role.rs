@@ -9,6 +9,7 @@ use crate::{Backend, TestDb, unique_name};
 pub struct Role<'t> {
     pub t: &'t TestDb,
     pub name: String,
+    pub url: String,
     pub db: DatabaseConnection,
 }
 
@@ -26,10 +27,11 @@ impl<'t> Role<'t> {
         }
         let (start, address) = t.url.split_once('@').expect("a url with a login");
         let (scheme, _) = start.split_once("://").expect("a url");
-        let mut options = ConnectOptions::new(format!("{scheme}://{name}@{address}"));
+        let url = format!("{scheme}://{name}@{address}");
+        let mut options = ConnectOptions::new(&url);
         options.max_connections(1).sqlx_logging(false);
         let db = Database::connect(options).await.unwrap();
-        Self { t, name, db }
+        Self { t, name, url, db }
     }
 
     /// Grants these privileges and revokes all others.
