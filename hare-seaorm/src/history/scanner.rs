@@ -67,6 +67,15 @@ impl<'c> Scanner<'c> {
         }
     }
 
+    /// Creates a scanner that lists all events in one query, oldest first.
+    pub(super) fn at_once(conn: Conn<'c>, table: &'c TableName, filter: EventFilter) -> Self {
+        let search = EventSearch::all(filter, Direction::OldestFirst);
+        Self {
+            list_len: 1 << 28,
+            ..Self::new(conn, table, search, MAX_LIST_LEN)
+        }
+    }
+
     /// Returns the next changes in the order of the search, or `None` at its end.
     ///
     /// Custom events and events that were deleted after they were listed are skipped, so the result
@@ -124,7 +133,8 @@ impl<'c> Scanner<'c> {
         let mut bytes = 0;
         while let Some(event) = self.listed.front() {
             bytes += event.payload_bytes;
-            if bytes > MAX_FETCH_BYTES && !sequences.is_empty() {
+            let is_full = bytes > MAX_FETCH_BYTES || sequences.len() == self.max_list_len;
+            if is_full && !sequences.is_empty() {
                 break;
             }
             sequences.push(event.sequence);

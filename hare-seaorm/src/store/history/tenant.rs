@@ -28,6 +28,26 @@ impl TenantSearch {
         filter(names, is_untagged(names.backend, column))
     }
 
+    /// Returns filters for the events that have one of these ordering keys.
+    ///
+    /// Only MySQL always has an index of them. The others get one filter, and so need one scan. Its
+    /// list is one value, because a generic plan would compare each row with each parameter.
+    pub(crate) fn with_keys(names: &TableNames, keys: &[String]) -> Vec<EventFilter> {
+        let template = match names.backend {
+            _ if keys.is_empty() => return Vec::new(),
+            DbBackend::MySql => {
+                let chunks = keys.chunks(MAX_CHUNK_ROWS);
+                return chunks.map(|it| EventFilter::Keys(it.to_vec())).collect();
+            }
+            DbBackend::Postgres => {
+                "o.ordering_key IN (SELECT json_array_elements_text(CAST({list} AS json)))"
+            }
+            _ => "o.ordering_key IN (SELECT value FROM json_each({list}))",
+        };
+        let list = serde_json::json!(keys).to_string();
+        vec![filter(names, sql!(template, list))]
+    }
+
     /// Returns a filter for the events that may have the tenant in their header or topic, and for
     /// the untagged ones up to the sequence `last`. It omits those of [`certain`](Self::certain).
     pub(crate) fn likely(
@@ -208,6 +228,7 @@ mod tests {
             search.likely(names, Some("tenant_id"), 9),
             search.certain(names, "tenant_id"),
             search.similar(names, "tenant_id").unwrap(),
+            TenantSearch::with_keys(names, &["shop.Order:1".to_owned()]).remove(0),
         ];
         let searches = filters.map(|filter| {
             let search = EventSearch::all(filter, Direction::OldestFirst);

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use itertools::Itertools;
-use sea_orm::{ConnectionTrait, DbBackend, DbErr};
+use sea_orm::{ConnectionTrait, DbErr};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
@@ -21,8 +21,9 @@ use crate::connection::Conn;
 use crate::event::tenant;
 use crate::history::change::Change;
 use crate::history::scanner::Scanner;
+use crate::history::source::table_names;
 use crate::json::value_text;
-use crate::store::history::{Direction, EventFilter, EventSearch, MAX_LOCKED_EVENTS, StoredEvent};
+use crate::store::history::{MAX_LOCKED_EVENTS, StoredEvent, TenantSearch};
 
 /// The number of events whose parents are looked up together. Without the optional index of the
 /// ordering keys, each lookup scans the table.
@@ -62,15 +63,12 @@ impl<'a> Parents<'a> {
         }
         keys.retain(|key| !self.by_key.contains_key(key));
         (self.by_key).extend(keys.iter().map(|key| (key.clone(), Changes::new())));
-        // MySQL has the index, and needs much memory for each parameter.
-        let per_search = match self.conn.backend() {
-            DbBackend::MySql => MAX_LOCKED_EVENTS,
-            _ => MAX_CHILDREN,
-        };
-        let searches = Vec::from_iter(keys.chunks(per_search).cartesian_product(&self.tables));
-        for (keys, table) in searches {
-            let search = EventSearch::all(EventFilter::Keys(keys.to_vec()), Direction::OldestFirst);
-            let mut scanner = Scanner::new(self.conn, table, search, MAX_LOCKED_EVENTS);
+        let searches = self.tables.iter().flat_map(|table| {
+            let filters = TenantSearch::with_keys(&table_names(self.conn, table), &keys);
+            filters.into_iter().map(move |filter| (table, filter))
+        });
+        for (table, filter) in Vec::from_iter(searches) {
+            let mut scanner = Scanner::at_once(self.conn, table, filter);
             while let Some(events) = scanner.next_events().await? {
                 for event in events {
                     if let Some(key) = &event.ordering_key
