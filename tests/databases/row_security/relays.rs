@@ -342,8 +342,9 @@ async fn a_tenants_relay_does_not_end_a_copy_whose_events_it_cannot_see(t: Payro
 
 #[on_backends(postgres)]
 async fn the_manuals_tenant_policies_let_tenants_share_a_subscription(t: Payroll) {
-    let page = include_str!("../../../docs/reference/privileges.md");
-    let policies = page.rsplit("```").nth(1).unwrap();
+    let page = include_str!("../../../docs/internals/databases.md");
+    let (_, section) = page.split_once("### One relay per tenant").unwrap();
+    let policies = section.split("```").nth(1).unwrap();
     for table in ["hare_outbox", "hare_delivery", "hare_subscription"] {
         protect(&t, table, &[]).await;
     }
