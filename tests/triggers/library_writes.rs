@@ -53,6 +53,8 @@ async fn write_all(db: &impl ConnectionTrait) -> Result<String, DbErr> {
             update.filter(either()).exec(db).await?;
             Entity::delete_many().filter(either()).exec(db).await?;
             new(2).delete(db).await?;
+            // A delete of several rows would report them in their physical order, which varies.
+            Entity::delete_by_id(3).exec(db).await?;
             Entity::delete_many().exec_with_returning(db).await?;
         }};
     }
