@@ -60,11 +60,8 @@ pub async fn fill(db: &DatabaseConnection) -> Outcome {
         relay.flush(100).await?;
     }
     relay.flush(100).await?;
-    assert!(
-        history::erase_tenant(2, &["public"], db)
-            .await?
-            .is_complete()
-    );
+    let erased = history::erase_tenant(2, &["public"], db).await?;
+    assert!(erased.outbox_events > 0 && erased.undelivered_topics.is_empty());
 
     let export = export::ActiveModel {
         branch_id: Set(1),
