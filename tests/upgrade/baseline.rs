@@ -25,6 +25,17 @@ impl Baseline {
         all.split_off(first.expect("a recorded baseline"))
     }
 
+    /// Like [`since`](Self::since), but a server gets only the first baseline and the last two,
+    /// unless `HARE_TEST_EVERY_DUMP` is set. Each takes it about a second to restore.
+    fn some_since(commit: &str, backend: Backend) -> Vec<Self> {
+        let mut all = Self::since(commit);
+        let is_whole = backend == Backend::Sqlite || std::env::var("HARE_TEST_EVERY_DUMP").is_ok();
+        if !is_whole && all.len() > 3 {
+            all.drain(1..all.len() - 2);
+        }
+        all
+    }
+
     fn path(self, file: &str) -> PathBuf {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
         released.join(self.0).join(file)
@@ -88,17 +99,17 @@ async fn upgrade(t: &TestDb) {
     }
 }
 
-/// Declares fixtures for the test macros. Each makes one upgraded database per baseline, starting
-/// with the given one.
+/// Declares fixtures for the test macros. Each makes one upgraded database for each baseline that
+/// its function returns.
 macro_rules! fixtures {
-    ($($(#[$doc:meta])* $name:ident: $commit:literal;)*) => {$(
+    ($($(#[$doc:meta])* $name:ident: $baselines:expr;)*) => {$(
         $(#[$doc])*
         pub(crate) struct $name;
 
         impl $name {
             pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
                 let mut restored = Vec::new();
-                for baseline in Baseline::since($commit) {
+                for baseline in ($baselines)(backend) {
                     restored.push(baseline.restore(backend).await);
                 }
                 restored
@@ -108,21 +119,22 @@ macro_rules! fixtures {
 }
 
 fixtures! {
-    EveryDump: "543e947";
+    EveryDump: |_| Baseline::all();
+    DumpsSince543e947: |backend| Baseline::some_since("543e947", backend);
     /// The dumps that have history, pauses and failed attempts.
-    DumpsSince31edf3e: "31edf3e";
+    DumpsSince31edf3e: |backend| Baseline::some_since("31edf3e", backend);
     /// The dumps that have subscriptions, rate limits and horizons.
-    DumpsSinceE9e1b68: "e9e1b68";
+    DumpsSinceE9e1b68: |backend| Baseline::some_since("e9e1b68", backend);
     /// The dumps that have renames, expired events and capture triggers.
-    DumpsSinceE72e732: "e72e732";
+    DumpsSinceE72e732: |_| Baseline::since("e72e732");
     /// The dumps that have schedule keys, causes and erased columns.
-    DumpsSince6ae9f33: "6ae9f33";
+    DumpsSince6ae9f33: |backend| Baseline::some_since("6ae9f33", backend);
     /// The dumps that have `install`, debouncing and transaction ids.
-    DumpsSinceAb0c7f3: "ab0c7f3";
+    DumpsSinceAb0c7f3: |backend| Baseline::some_since("ab0c7f3", backend);
     /// The dumps that have failure events, earlier causes and pending copies.
-    DumpsSinceBb662d8: "bb662d8";
+    DumpsSinceBb662d8: |backend| Baseline::some_since("bb662d8", backend);
     /// The dumps that have a resend, and subscriptions that were changed in a transaction.
-    DumpsSince51837c5: "51837c5";
+    DumpsSince51837c5: |backend| Baseline::some_since("51837c5", backend);
     /// The dumps that have tenants, disabled subscriptions, positions and header indexes.
-    DumpsSince54dcd03: "54dcd03";
+    DumpsSince54dcd03: |backend| Baseline::some_since("54dcd03", backend);
 }

@@ -8,8 +8,8 @@ use serde_json::Value as Json;
 use tokio::process::Command;
 
 use crate::baseline::{
-    DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSinceAb0c7f3, DumpsSinceE9e1b68, DumpsSinceE72e732,
-    EveryDump,
+    DumpsSince6ae9f33, DumpsSince31edf3e, DumpsSince543e947, DumpsSinceAb0c7f3, DumpsSinceE9e1b68,
+    DumpsSinceE72e732,
 };
 
 /// The arguments of `hare-outbox`, and the fields of the first object that it prints.
@@ -135,7 +135,7 @@ async fn assert_prints(t: &TestDb, words: &str, names: &str) {
 }
 
 #[on_backends(sqlite)]
-async fn the_cli_accepts_the_same_arguments_and_prints_the_same_fields(dumps: EveryDump) {
+async fn the_cli_accepts_the_same_arguments_and_prints_the_same_fields(dumps: DumpsSince543e947) {
     for t in dumps {
         for (words, names) in COMMANDS {
             assert_prints(&t, words, names).await;

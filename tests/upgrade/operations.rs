@@ -8,7 +8,7 @@ use sea_orm::{EntityTrait, QueryOrder};
 use sea_orm_migration::SchemaManager;
 use serde_json::Value as Json;
 
-use crate::baseline::{DumpsSince31edf3e, EveryDump};
+use crate::baseline::{DumpsSince31edf3e, DumpsSince543e947};
 use crate::tables::reader;
 
 async fn changes(t: &TestDb, reader: i32) -> Vec<history::Change> {
@@ -94,7 +94,7 @@ async fn a_backfill_writes_the_released_event(dumps: DumpsSince31edf3e) {
 }
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn stored_events_are_replayed(dumps: EveryDump) {
+async fn stored_events_are_replayed(dumps: DumpsSince543e947) {
     for t in dumps {
         let delivery = MemoryDelivery::new();
         let relay = OutboxRelay::new(t.db.clone(), delivery.clone()).topics(["paid"]);

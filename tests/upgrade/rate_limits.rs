@@ -5,10 +5,10 @@ use std::time::Duration;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Receiver};
 use hare_seaorm_tests::on_backends;
 
-use crate::baseline::EveryDump;
+use crate::baseline::DumpsSince543e947;
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_new_limit_applies_to_the_stored_events(dumps: EveryDump) {
+async fn a_new_limit_applies_to_the_stored_events(dumps: DumpsSince543e947) {
     for t in dumps {
         // Each dump has six events that are due.
         let hour = Duration::from_hours(1);

@@ -6,10 +6,10 @@ use hare_seaorm::OutboxMessage;
 use hare_seaorm::outbox::{self, Cancellation};
 use hare_seaorm_tests::on_backends;
 
-use crate::baseline::EveryDump;
+use crate::baseline::DumpsSince543e947;
 
 #[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
-async fn a_cancellation_deletes_only_its_own_event(dumps: EveryDump) {
+async fn a_cancellation_deletes_only_its_own_event(dumps: DumpsSince543e947) {
     for t in dumps {
         let events = t.outbox().await;
         let message = OutboxMessage::new("reminder", &1).unwrap();

@@ -12,7 +12,7 @@ use sea_orm::DbErr;
 use serde_json::Value as Json;
 use tokio::process::Command;
 
-use crate::baseline::{Baseline, EveryDump};
+use crate::baseline::{Baseline, DumpsSince543e947, EveryDump};
 use crate::tables::billing_outbox;
 
 /// Returns each event's topic, key and state, without the values that differ between runs.
@@ -82,7 +82,7 @@ async fn the_upgrade_keeps_every_row(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
+async fn every_event_is_delivered_retried_and_cleaned_up(dumps: DumpsSince543e947) {
     for t in dumps {
         assert_check_passes(&t, "hare_outbox").await;
         let delivery = MemoryDelivery::new();
@@ -133,7 +133,7 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn a_stored_idempotency_key_still_deduplicates(dumps: EveryDump) {
+async fn a_stored_idempotency_key_still_deduplicates(dumps: DumpsSince543e947) {
     for t in dumps {
         for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
             let message = OutboxMessage::new("paid", &0).unwrap().idempotency_key(key);
@@ -149,7 +149,7 @@ async fn a_stored_idempotency_key_still_deduplicates(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: EveryDump) {
+async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: DumpsSince543e947) {
     for t in dumps {
         assert_check_passes(&t, "billing_outbox").await;
         let message = |tenant: &str, key: &str| {
@@ -195,7 +195,7 @@ async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: EveryDump) {
 }
 
 #[on_every_backend]
-async fn the_inbox_still_recognises_processed_events(dumps: EveryDump) {
+async fn the_inbox_still_recognises_processed_events(dumps: DumpsSince543e947) {
     for t in dumps {
         let event = "0190163d-8694-739b-aea5-966c26f8ad91";
         for (consumer, known) in [("billing", true), ("mail", true), ("other", false)] {
@@ -210,7 +210,7 @@ async fn the_inbox_still_recognises_processed_events(dumps: EveryDump) {
 
 // Runs the program that will fill the dumps of the next release.
 #[on_every_backend]
-async fn the_current_library_stores_the_same_events(dumps: EveryDump) {
+async fn the_current_library_stores_the_same_events(dumps: DumpsSince543e947) {
     let today = TestDb::empty(dumps[0].backend).await;
     let run = Command::new(env!("CARGO_BIN_EXE_fill-database"))
         .arg(&today.url)

@@ -7,7 +7,7 @@ use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
 use hare_seaorm_tests::{TestDb, on_every_backend};
 
-use crate::baseline::EveryDump;
+use crate::baseline::DumpsSince543e947;
 use crate::stored::summaries;
 
 /// The events of each dump that are due, in the order of [`flush`].
@@ -47,7 +47,7 @@ async fn assert_check_passes(t: &TestDb) {
 }
 
 #[on_every_backend]
-async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: EveryDump) {
+async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: DumpsSince543e947) {
     for t in dumps {
         let admin = OutboxAdmin::new(t.db.clone());
         let all = DeadLetterFilter::all();
@@ -79,7 +79,7 @@ async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: 
 }
 
 #[on_every_backend]
-async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: EveryDump) {
+async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: DumpsSince543e947) {
     for t in dumps {
         let delivery = MemoryDelivery::new();
         let relay = subscribe(&t, &delivery, Start::Retained);
