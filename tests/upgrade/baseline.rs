@@ -25,12 +25,11 @@ impl Baseline {
         all.split_off(first.expect("a recorded baseline"))
     }
 
-    /// Like [`since`](Self::since), but a server gets only the first baseline and the last two,
-    /// unless `HARE_TEST_EVERY_DUMP` is set. Each takes it about a second to restore.
-    fn some_since(commit: &str, backend: Backend) -> Vec<Self> {
+    /// Like [`since`](Self::since), but returns only the first baseline and the last two, unless
+    /// `HARE_TEST_EVERY_DUMP` is set. Each takes about a second to restore.
+    fn some_since(commit: &str) -> Vec<Self> {
         let mut all = Self::since(commit);
-        let is_whole = backend == Backend::Sqlite || std::env::var("HARE_TEST_EVERY_DUMP").is_ok();
-        if !is_whole && all.len() > 3 {
+        if std::env::var("HARE_TEST_EVERY_DUMP").is_err() && all.len() > 3 {
             all.drain(1..all.len() - 2);
         }
         all
@@ -100,7 +99,7 @@ async fn upgrade(t: &TestDb) {
 }
 
 /// Declares fixtures for the test macros. Each makes one upgraded database for each baseline that
-/// its function returns.
+/// it lists.
 macro_rules! fixtures {
     ($($(#[$doc:meta])* $name:ident: $baselines:expr;)*) => {$(
         $(#[$doc])*
@@ -109,7 +108,7 @@ macro_rules! fixtures {
         impl $name {
             pub(crate) async fn make(backend: Backend) -> Vec<TestDb> {
                 let mut restored = Vec::new();
-                for baseline in ($baselines)(backend) {
+                for baseline in $baselines {
                     restored.push(baseline.restore(backend).await);
                 }
                 restored
@@ -119,22 +118,22 @@ macro_rules! fixtures {
 }
 
 fixtures! {
-    EveryDump: |_| Baseline::all();
-    DumpsSince543e947: |backend| Baseline::some_since("543e947", backend);
+    EveryDump: Baseline::all();
+    DumpsSince543e947: Baseline::some_since("543e947");
     /// The dumps that have history, pauses and failed attempts.
-    DumpsSince31edf3e: |backend| Baseline::some_since("31edf3e", backend);
+    DumpsSince31edf3e: Baseline::some_since("31edf3e");
     /// The dumps that have subscriptions, rate limits and horizons.
-    DumpsSinceE9e1b68: |backend| Baseline::some_since("e9e1b68", backend);
+    DumpsSinceE9e1b68: Baseline::some_since("e9e1b68");
     /// The dumps that have renames, expired events and capture triggers.
-    DumpsSinceE72e732: |_| Baseline::since("e72e732");
+    DumpsSinceE72e732: Baseline::since("e72e732");
     /// The dumps that have schedule keys, causes and erased columns.
-    DumpsSince6ae9f33: |backend| Baseline::some_since("6ae9f33", backend);
+    DumpsSince6ae9f33: Baseline::some_since("6ae9f33");
     /// The dumps that have `install`, debouncing and transaction ids.
-    DumpsSinceAb0c7f3: |backend| Baseline::some_since("ab0c7f3", backend);
+    DumpsSinceAb0c7f3: Baseline::some_since("ab0c7f3");
     /// The dumps that have failure events, earlier causes and pending copies.
-    DumpsSinceBb662d8: |backend| Baseline::some_since("bb662d8", backend);
+    DumpsSinceBb662d8: Baseline::some_since("bb662d8");
     /// The dumps that have a resend, and subscriptions that were changed in a transaction.
-    DumpsSince51837c5: |backend| Baseline::some_since("51837c5", backend);
+    DumpsSince51837c5: Baseline::some_since("51837c5");
     /// The dumps that have tenants, disabled subscriptions, positions and header indexes.
-    DumpsSince54dcd03: |backend| Baseline::some_since("54dcd03", backend);
+    DumpsSince54dcd03: Baseline::some_since("54dcd03");
 }

@@ -112,7 +112,7 @@ async fn stored_events_are_replayed(dumps: DumpsSince543e947) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn stored_pauses_are_listed_obeyed_and_resumed(dumps: DumpsSince31edf3e) {
     for t in dumps {
         let admin = OutboxAdmin::new(t.db.clone());

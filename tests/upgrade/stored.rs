@@ -7,7 +7,7 @@ use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::inbox::{Inbox, Processed};
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxMessage, OutboxRelay, outbox};
-use hare_seaorm_tests::{TestDb, on_every_backend, within};
+use hare_seaorm_tests::{TestDb, on_backends, on_every_backend, within};
 use sea_orm::DbErr;
 use serde_json::Value as Json;
 use tokio::process::Command;
@@ -132,7 +132,7 @@ async fn every_event_is_delivered_retried_and_cleaned_up(dumps: DumpsSince543e94
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_idempotency_key_still_deduplicates(dumps: DumpsSince543e947) {
     for t in dumps {
         for (key, number) in [("invoice:1", 1), ("invoice:2", 2)] {
@@ -148,7 +148,7 @@ async fn a_stored_idempotency_key_still_deduplicates(dumps: DumpsSince543e947) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: DumpsSince543e947) {
     for t in dumps {
         assert_check_passes(&t, "billing_outbox").await;
@@ -194,7 +194,7 @@ async fn a_custom_outbox_keeps_its_keys_and_columns(dumps: DumpsSince543e947) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_inbox_still_recognises_processed_events(dumps: DumpsSince543e947) {
     for t in dumps {
         let event = "0190163d-8694-739b-aea5-966c26f8ad91";

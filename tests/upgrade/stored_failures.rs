@@ -10,7 +10,7 @@ use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
     Error, FailedEvent, MemoryDelivery, OutboxMessage, OutboxRelay, Subscription, outbox,
 };
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::DatabaseConnection;
 
 use crate::baseline::DumpsSinceBb662d8;
@@ -38,7 +38,7 @@ async fn flush(t: &TestDb, subscription: Subscription<Event>, time: DateTime<Utc
         .unwrap();
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_failure_event_is_delivered_with_its_dead_letter(dumps: DumpsSinceBb662d8) {
     async fn record(
         calls: Calls<FailedEvent<Event>>,
@@ -67,7 +67,7 @@ async fn a_stored_failure_event_is_delivered_with_its_dead_letter(dumps: DumpsSi
 
 /// Without its stored causes, the key would report the retry of reminder 1 as superseded, and its
 /// handler would not send it.
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_retry_of_a_stored_earlier_cause_starts_no_second_chain(dumps: DumpsSinceBb662d8) {
     type State = (DatabaseConnection, Calls<(String, Enqueued<Event>)>);
     async fn chase((db, calls): State, event: Event) -> Result<(), Error> {
@@ -94,7 +94,7 @@ async fn the_retry_of_a_stored_earlier_cause_starts_no_second_chain(dumps: Dumps
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_relay_finishes_a_stored_copy(dumps: DumpsSinceBb662d8) {
     let pending = "hare_subscription WHERE name = 'audit' AND pending_copy IS NOT NULL";
     for t in dumps {

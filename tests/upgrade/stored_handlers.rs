@@ -8,7 +8,7 @@ use hare_seaorm::relay::{CAUSE_DEPTH_HEADER, CAUSE_ID_HEADER};
 use hare_seaorm::{
     EntityChange, MemoryDelivery, OutboxRelay, Start, Subscription, Transaction, history,
 };
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 use sea_orm::{ColumnTrait, DbErr, EntityTrait, QueryFilter, QueryOrder};
 use serde_json::Value as Json;
 use uuid::Uuid;
@@ -39,7 +39,7 @@ async fn last_change(t: &TestDb, patron: i32) -> history::Change {
     history.unwrap().changes.pop().unwrap()
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_once_handler_skips_the_events_in_its_stored_inbox(dumps: DumpsSince6ae9f33) {
     async fn count(
         calls: Arc<AtomicUsize>,
@@ -65,7 +65,7 @@ async fn a_once_handler_skips_the_events_in_its_stored_inbox(dumps: DumpsSince6a
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn stored_causes_are_read_and_count_towards_max_depth(dumps: DumpsSince6ae9f33) {
     for t in dumps {
         let history = history::of_id::<hold::Entity>(1, &t.db).await.unwrap();
@@ -128,7 +128,7 @@ async fn an_erased_column_stays_erased(dumps: DumpsSince6ae9f33) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn an_undo_fails_only_if_it_needs_the_erased_column(dumps: DumpsSince6ae9f33) {
     for t in dumps {
         // The update of the email address, and the delete.

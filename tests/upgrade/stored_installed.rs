@@ -58,7 +58,7 @@ async fn install_skips_the_migrations_in_its_stored_table(dumps: DumpsSinceAb0c7
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn stored_transaction_ids_are_delivered_and_found(dumps: DumpsSinceAb0c7f3) {
     for t in dumps {
         let id = |event: &Event| event.transaction_id().unwrap();
@@ -86,7 +86,7 @@ async fn the_last_message_of_a_stored_burst_arrives_when_due(dumps: DumpsSinceAb
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_burst_keeps_its_maximum_wait(dumps: DumpsSinceAb0c7f3) {
     for t in dumps {
         let message = OutboxMessage::for_outbox::<renewals_outbox::Entity>("reindex", &3).unwrap();

@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::baseline::DumpsSinceE72e732;
 use crate::tables::{REMINDER_DUE_AT, fines_outbox};
@@ -32,7 +32,7 @@ async fn flush(t: &TestDb, name: &str, topics: [&str; 2], clock: &TestClock) -> 
     Vec::from_iter(delivery.take().into_iter().map(|event| event.topic))
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_former_name_is_served_and_records_are_not_subscriptions(dumps: DumpsSinceE72e732) {
     for t in dumps {
         let clock = TestClock::new();
@@ -49,7 +49,7 @@ async fn a_former_name_is_served_and_records_are_not_subscriptions(dumps: DumpsS
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_recreated_subscription_gets_retained_but_not_expired_events(dumps: DumpsSinceE72e732) {
     for t in dumps {
         assert_eq!(t.count("fines_outbox WHERE topic = 'notice'").await, 1);

@@ -78,7 +78,7 @@ async fn a_stored_queue_is_delivered_in_order(dumps: DumpsSinceE9e1b68) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_pause_of_a_subscription_is_obeyed(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         let topics = |tracking: Subscription<_>| tracking.topics(["library.parcel.*", "label"]);
@@ -90,7 +90,7 @@ async fn a_stored_pause_of_a_subscription_is_obeyed(dumps: DumpsSinceE9e1b68) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_subscription_starts_with_the_retained_events(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         let delivered = flush(&t, "archive", |archive| archive.topics(["sms"])).await;
@@ -98,7 +98,7 @@ async fn a_stored_subscription_starts_with_the_retained_events(dumps: DumpsSince
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_token_bucket_limits_its_subscription(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         // The bucket has refilled since the dump. Shift it, as if the dump were ten seconds old.
@@ -117,7 +117,7 @@ async fn a_stored_token_bucket_limits_its_subscription(dumps: DumpsSinceE9e1b68)
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_horizon_limits_the_history(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         let history = history::of_id::<parcel::Entity>(1, &t.db).await.unwrap();
@@ -137,7 +137,7 @@ async fn a_stored_horizon_limits_the_history(dumps: DumpsSinceE9e1b68) {
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_stored_subscription_can_be_renamed_and_switched_back(dumps: DumpsSinceE9e1b68) {
     for t in dumps {
         let admin = admin(&t);

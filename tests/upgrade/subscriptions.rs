@@ -5,7 +5,7 @@ use std::time::Duration;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm::{MemoryDelivery, OutboxRelay, Start, Subscription};
-use hare_seaorm_tests::{TestDb, on_every_backend};
+use hare_seaorm_tests::{TestDb, on_backends};
 
 use crate::baseline::DumpsSince543e947;
 use crate::stored::summaries;
@@ -46,7 +46,7 @@ async fn assert_check_passes(t: &TestDb) {
     );
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: DumpsSince543e947) {
     for t in dumps {
         let admin = OutboxAdmin::new(t.db.clone());
@@ -78,7 +78,7 @@ async fn a_first_subscription_takes_over_pending_events_and_dead_letters(dumps: 
     }
 }
 
-#[on_every_backend]
+#[on_backends(postgres, mariadb, sqlite, matrix(mysql))]
 async fn the_retained_events_include_those_that_the_baseline_delivered(dumps: DumpsSince543e947) {
     for t in dumps {
         let delivery = MemoryDelivery::new();
