@@ -4,11 +4,10 @@ use std::error::Error;
 
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::routing::{get, put};
+use axum::routing::{get, patch};
 use axum::{Json, Router};
-use chrono::Utc;
 use hare_seaorm::Connection;
-use sea_orm::{EntityTrait, QueryOrder};
+use sea_orm::{DbErr, EntityTrait, QueryOrder};
 use serde::Deserialize;
 
 use crate::{audit, search, ticket};
@@ -21,7 +20,7 @@ type ApiResult<T> = Result<T, (StatusCode, &'static str)>;
 pub fn routes(db: Connection) -> Router {
     Router::new()
         .route("/tickets", get(list).post(create))
-        .route("/tickets/{id}", put(save))
+        .route("/tickets/{id}", patch(update))
         .route("/tickets/{id}/history", get(history))
         .route("/search/{word}", get(find))
         .with_state(db)
@@ -32,45 +31,54 @@ async fn list(State(db): State<Connection>) -> ApiResult<Json<Vec<ticket::Model>
     tickets.all(&db).await.map(Json).map_err(internal_error)
 }
 
-#[derive(Deserialize)]
-struct TicketForm {
-    subject: String,
-    is_closed: bool,
+/// Returns the subject without the spaces around it, or the reason why it is invalid.
+fn valid_subject(subject: &str) -> ApiResult<&str> {
+    let subject = subject.trim();
+    let problem = if !subject.contains(char::is_alphanumeric) {
+        "The subject must contain a letter or a digit."
+    } else if subject.chars().count() > 200 || subject.contains(char::is_control) {
+        "The subject must have at most 200 characters, and no control characters."
+    } else {
+        return Ok(subject);
+    };
+    Err((StatusCode::UNPROCESSABLE_ENTITY, problem))
 }
 
-impl TicketForm {
-    fn validate(&self) -> ApiResult<()> {
-        let length = self.subject.chars().count();
-        if !(1..=200).contains(&length) || self.subject.contains(char::is_control) {
-            let problem = "the subject must have 1 to 200 characters, and no control characters";
-            return Err((StatusCode::UNPROCESSABLE_ENTITY, problem));
-        }
-        Ok(())
-    }
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewTicket {
+    subject: String,
 }
 
 async fn create(
     State(db): State<Connection>,
-    Json(form): Json<TicketForm>,
+    Json(form): Json<NewTicket>,
 ) -> ApiResult<(StatusCode, Json<ticket::Model>)> {
-    form.validate()?;
-    let ticket = ticket::create(&db, USER, &form.subject, form.is_closed)
+    let ticket = ticket::create(&db, USER, valid_subject(&form.subject)?)
         .await
         .map_err(internal_error)?;
     Ok((StatusCode::CREATED, Json(ticket)))
 }
 
-async fn save(
+/// The fields to change. An absent field keeps its value.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TicketPatch {
+    subject: Option<String>,
+    is_closed: Option<bool>,
+}
+
+async fn update(
     State(db): State<Connection>,
     Path(id): Path<i32>,
-    Json(form): Json<TicketForm>,
+    Json(form): Json<TicketPatch>,
 ) -> ApiResult<StatusCode> {
-    form.validate()?;
-    let ticket = ticket::new(id, &form.subject, form.is_closed, Utc::now());
-    ticket::save(&db, USER, vec![ticket])
-        .await
-        .map_err(internal_error)?;
-    Ok(StatusCode::NO_CONTENT)
+    let subject = form.subject.as_deref().map(valid_subject).transpose()?;
+    match ticket::update(&db, USER, id, subject, form.is_closed).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(DbErr::RecordNotFound(_)) => Err((StatusCode::NOT_FOUND, "The ticket does not exist.")),
+        Err(error) => Err(internal_error(error)),
+    }
 }
 
 async fn history(
@@ -93,5 +101,5 @@ async fn find(State(db): State<Connection>, Path(word): Path<String>) -> ApiResu
 /// Logs an unexpected error, and returns the response for it.
 fn internal_error(error: impl Error + 'static) -> (StatusCode, &'static str) {
     tracing::error!(error = &error as &dyn Error, "request failed");
-    (StatusCode::INTERNAL_SERVER_ERROR, "the request failed")
+    (StatusCode::INTERNAL_SERVER_ERROR, "The request failed.")
 }

@@ -14,9 +14,9 @@ pub async fn seed(db: &Connection) -> Result<(), DbErr> {
     }
     let last_week = Utc::now() - TimeDelta::weeks(1);
     let tickets = [
-        ticket::new(1, "The printer is on fire", false, last_week),
-        ticket::new(2, "I cannot log in", false, last_week),
-        ticket::new(3, "The printer is out of paper", false, last_week),
+        ticket::new(1, "The printer is on fire", last_week),
+        ticket::new(2, "I cannot log in", last_week),
+        ticket::new(3, "The printer is out of paper", last_week),
     ];
     without_capture(ticket::Entity::insert_many(tickets).exec_without_returning(db)).await?;
     Ok(())
@@ -27,13 +27,12 @@ pub async fn run(db: &Connection) -> Result<(), BoxError> {
     let now = Utc::now();
     // The second import changes only `updated_at`, so it reaches no subscription.
     for (night, time) in [("last night", now - TimeDelta::days(1)), ("tonight", now)] {
-        let imported = |id| ticket::new(id, &format!("Imported request {id}"), false, time);
-        ticket::save(db, "import", (101..=112).map(imported).collect()).await?;
+        let imported = |id| ticket::new(id, &format!("Imported request {id}"), time);
+        ticket::import(db, (101..=112).map(imported).collect()).await?;
         console::print(format!("import: saved tickets 101 to 112 as of {night}"));
     }
 
-    let closed = ticket::new(1, "The printer is on fire", true, now);
-    ticket::save(db, "ada", vec![closed]).await?;
+    ticket::update(db, "ada", 1, None, Some(true)).await?;
 
     for id in [101, 1] {
         for entry in audit::of_ticket(db, id).await? {

@@ -17,8 +17,10 @@ type Shutdown = Shared<BoxFuture<'static, ()>>;
 
 pub fn routes(feed: LiveFeed, shutdown: Shutdown) -> Router {
     let javascript = [(header::CONTENT_TYPE, "text/javascript")];
+    let css = [(header::CONTENT_TYPE, "text/css")];
     Router::new()
         .route("/", get(|| async { Html(include_str!("live.html")) }))
+        .route("/style.css", get((css, include_str!("style.css"))))
         .route("/stream.js", get((javascript, include_str!("stream.js"))))
         .route("/events", get(events))
         .with_state((feed, shutdown))

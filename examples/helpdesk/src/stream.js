@@ -21,7 +21,10 @@ function connect() {
   events = new EventSource("/events");
   // A new stream does not resume, so the tabs that are already open may have missed changes.
   events.addEventListener("position", () => tabs.postMessage({ reload: true }), { once: true });
-  events.addEventListener("position", () => setStatus("Live"));
+  events.addEventListener("position", () => setStatus("Live"), { once: true });
+  // The stream stays open while the database is unavailable. A resumed stream sends `current` too.
+  events.addEventListener("stale", () => setStatus("Reconnecting"));
+  events.addEventListener("current", () => setStatus("Live"));
   events.addEventListener("reload", () => tabs.postMessage({ reload: true }));
   events.onmessage = (event) => tabs.postMessage({ change: JSON.parse(event.data, exact) });
   events.onerror = () => {

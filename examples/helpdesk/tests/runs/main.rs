@@ -18,7 +18,7 @@ mod program;
 
 use program::Helpdesk;
 
-/// The example imports twelve tickets and closes one. The test opens and closes another.
+/// The example imports twelve tickets and closes one. The test opens and closes ticket 113.
 const CHANGES: usize = 15;
 
 #[on_backends(postgres, mysql, sqlite)]
@@ -47,13 +47,12 @@ async fn each_consumer_gets_every_change_independently(t: Empty) {
 
 async fn change_a_ticket_and_resume_the_feed(desk: &Helpdesk) {
     let position = desk.events("").await.next_field("id").await;
-    for is_closed in [false, true] {
-        assert_eq!(desk.save(4, "The lift is stuck", is_closed).await, 204);
-    }
+    assert_eq!(desk.create("The lift is stuck").await, 201);
+    assert_eq!(desk.update(113, json!({"is_closed": true})).await, 204);
     let mut events = desk.events(&position).await;
     for operation in ["insert", "update"] {
         let change: Value = serde_json::from_str(&events.next_field("data").await).unwrap();
-        assert_eq!(change["pk"], 4, "{change}");
+        assert_eq!(change["pk"], 113, "{change}");
         assert_eq!(change["operation"], operation, "{change}");
     }
 
@@ -70,8 +69,9 @@ async fn check_audit_log(desk: &Helpdesk) {
             "1 updated by ada: is_closed, updated_at",
         ]
     );
-    let history = desk.get_json("/tickets/4/history").await;
+    let history = desk.get_json("/tickets/113/history").await;
     assert_eq!(history[1]["user"], "ada", "{history}");
+    assert!(history[1]["occurred_at"].is_string(), "{history}");
     let closed = json!({"column": "is_closed", "before": false, "after": true});
     assert_eq!(history[1]["differences"][0], closed, "{history}");
 }
@@ -113,8 +113,14 @@ async fn check_health_and_dashboard(desk: &Helpdesk, t: &TestDb) {
 async fn check_mail(desk: &Helpdesk, t: &TestDb) {
     // Neither the backfill nor the second import sends a mail, or has left one pending.
     let mut expected = Vec::from_iter((101..=112).map(|id| format!("{id} inserted by import")));
-    expected
-        .extend(["4 inserted by ada", "4 updated by ada", "1 updated by ada"].map(String::from));
+    expected.extend(
+        [
+            "113 inserted by ada",
+            "113 updated by ada",
+            "1 updated by ada",
+        ]
+        .map(String::from),
+    );
     assert_eq!(sorted(desk.messages("mail: ticket ")), sorted(expected));
     assert_eq!(
         t.count("hare_outbox WHERE topic = 'desk.ticket.updated'")
@@ -137,12 +143,12 @@ async fn check_partner(mut desk: Helpdesk) {
         |id: i32, operation: &str| format!("{id} {operation} received without the user header");
     let mut expected = Vec::from_iter((101..=112).map(|id| received(id, "insert")));
     expected.extend([
-        received(4, "insert"),
-        received(4, "update"),
+        received(113, "insert"),
+        received(113, "update"),
         received(1, "update"),
     ]);
     assert_eq!(sorted(desk.messages("partner: ticket ")), sorted(expected));
-    assert!(desk.messages("partner: ticket 4 ")[0].starts_with("insert"));
+    assert!(desk.messages("partner: ticket 113 ")[0].starts_with("insert"));
     let times = desk.times("partner: ");
     assert!(times[1] - times[0] > 0.95, "{times:?}");
     assert_eq!(desk.messages("mail: "), Vec::<String>::new());
@@ -164,35 +170,42 @@ async fn the_page_shows_changes_as_text_and_resumes_after_a_restart() {
         .wait_for_text("#ticket-2 .subject", "I cannot log in")
         .await;
 
-    browser
-        .evaluate("document.querySelector('#ticket-2 button').click()")
-        .await;
-    browser.wait_for_text("#ticket-2 button", "Reopen").await;
+    // The second click follows the first one's event, and changes nothing.
+    for _ in 0..2 {
+        browser.click("#ticket-2 .close").await;
+        browser.wait_for_text("#ticket-2 .chip", "closed").await;
+    }
 
     let subject = "<b>Zoë</b> &amp; \"Bob\"";
     let submit = format!(
-        "document.forms[0].elements.number.value = 4;
-         document.forms[0].elements.subject.value = {}; document.forms[0].requestSubmit()",
+        "document.forms.edit.subject.value = {}; document.forms.edit.requestSubmit()",
         json!(subject)
     );
+    browser.click("#ticket-2 .subject").await;
     browser.evaluate(&submit).await;
-    browser.wait_for_text("#ticket-4 .subject", subject).await;
-    browser
-        .wait_for_text("li", &format!("insert of ticket 4: {subject}"))
-        .await;
+    for selector in ["#ticket-2 .subject", "li .subject", "#history ins"] {
+        browser.wait_for_text(selector, subject).await;
+    }
+    assert_eq!(desk.ticket(2).await["is_closed"], true);
+    browser.click("dialog header button").await;
 
     // The open stream does not block the shutdown.
     desk.stop().await;
     browser.wait_for_text("#status", "Reconnecting").await;
+    browser.click("#ticket-3 .close").await;
+    browser
+        .wait_for_text(".error", "The server is unavailable. Try again later.")
+        .await;
 
     // The page cannot reach this process, so it can get the change only through `Last-Event-ID`.
     let mut other = Helpdesk::start(&settings[..1]).await;
-    assert_eq!(other.save(5, "While you were away", false).await, 204);
+    assert_eq!(other.create("While you were away").await, 201);
     other.stop().await;
     let mut desk = Helpdesk::start(&settings).await;
     browser
-        .wait_for_text("li", "insert of ticket 5: While you were away")
+        .wait_for_text("li .subject", "While you were away")
         .await;
+    browser.wait_for_text(".error", "").await;
     let changes = browser
         .evaluate("document.querySelectorAll('li').length")
         .await;
@@ -206,8 +219,8 @@ async fn tickets_saved_in_a_row_are_all_kept() {
     let mut browser = Browser::open(&desk.url).await;
     browser.wait_for_text("#status", "Live").await;
     let submit = "for (const subject of ['Saved first', 'Saved second']) {
-        document.forms[0].elements.subject.value = subject;
-        document.forms[0].requestSubmit();
+        document.forms.create.subject.value = subject;
+        document.forms.create.requestSubmit();
     }";
     browser.evaluate(submit).await;
     browser
@@ -229,6 +242,30 @@ async fn tickets_created_concurrently_get_distinct_ids(t: Empty) {
     desk.stop().await;
 }
 
+#[tokio::test]
+async fn an_update_changes_only_the_fields_that_it_names() {
+    let t = TestDb::empty(Backend::Sqlite).await;
+    let settings = [("DATABASE_URL", t.url.as_str())];
+    let mut desk = Helpdesk::start(&settings).await;
+    assert_eq!(desk.update(1, json!({"subject": " It is out "})).await, 204);
+    for _ in 0..2 {
+        assert_eq!(desk.update(101, json!({"is_closed": true})).await, 204);
+    }
+    // Two imports, and the first request to close the ticket.
+    let history = desk.get_json("/tickets/101/history").await;
+    assert_eq!(history.as_array().unwrap().len(), 3, "{history}");
+    assert_eq!(desk.ticket(1).await["is_closed"], true);
+    desk.stop().await;
+
+    // Each start imports ticket 101 and closes ticket 1 again.
+    let mut desk = Helpdesk::start(&settings).await;
+    assert_eq!(desk.ticket(1).await["subject"], "It is out");
+    assert_eq!(desk.ticket(101).await["is_closed"], true);
+    assert_eq!(desk.update(101, json!({"is_closed": false})).await, 204);
+    assert_eq!(desk.ticket(101).await["is_closed"], false);
+    desk.stop().await;
+}
+
 /// Over HTTP/1.1, Chromium opens at most six connections to a server.
 #[tokio::test]
 async fn a_sixth_tab_loads_and_saves_tickets() {
@@ -238,8 +275,8 @@ async fn a_sixth_tab_loads_and_saves_tickets() {
         browser.wait_for_text("#status", "Live").await;
         browser.open_tab(&desk.url).await;
     }
-    browser.click("#ticket-2 button").await;
-    browser.wait_for_text("#ticket-2 button", "Reopen").await;
+    browser.click("#ticket-2 .close").await;
+    browser.wait_for_text("#ticket-2 .chip", "closed").await;
     desk.stop().await;
 }
 
@@ -248,11 +285,14 @@ async fn the_example_needs_no_setup_and_rejects_bad_input() {
     let mut desk = Helpdesk::start(&[]).await;
     assert!(desk.url.starts_with("http://127.0.0.1:"), "{}", desk.url);
     desk.wait_for("partner: down for 20s", 1).await;
-    for subject in ["", "two\nlines", &"x".repeat(201)] {
-        assert_eq!(desk.save(4, subject, false).await, 422, "{subject:?}");
+    for subject in ["", "   ", "\u{a0}\u{200b}", "two\nlines", &"x".repeat(201)] {
         assert_eq!(desk.create(subject).await, 422, "{subject:?}");
+        let fields = json!({"subject": subject, "is_closed": true});
+        assert_eq!(desk.update(2, fields).await, 422, "{subject:?}");
     }
-    assert_eq!(desk.get_json("/tickets/4/history").await, json!([]));
+    assert_eq!(desk.update(2, json!({"closed": true})).await, 422);
+    assert_eq!(desk.update(4, json!({"is_closed": true})).await, 404);
+    assert_eq!(desk.get_json("/tickets/2/history").await, json!([]));
     desk.stop().await;
 
     let mut command = program::command();

@@ -97,13 +97,20 @@ impl Helpdesk {
     /// Creates a ticket, and returns the response's status.
     pub async fn create(&self, subject: &str) -> u16 {
         let request = self.client.post(format!("{}/tickets", self.url));
-        send_ticket(request, subject, false).await
+        send_json(request, &json!({"subject": subject})).await
     }
 
-    /// Saves a ticket, and returns the response's status.
-    pub async fn save(&self, id: i32, subject: &str, is_closed: bool) -> u16 {
-        let request = self.client.put(format!("{}/tickets/{id}", self.url));
-        send_ticket(request, subject, is_closed).await
+    /// Updates some fields of a ticket, and returns the response's status.
+    pub async fn update(&self, id: i32, fields: Value) -> u16 {
+        let request = self.client.patch(format!("{}/tickets/{id}", self.url));
+        send_json(request, &fields).await
+    }
+
+    /// Returns the ticket with this id.
+    pub async fn ticket(&self, id: i32) -> Value {
+        let tickets = self.get_json("/tickets").await;
+        let mut tickets = tickets.as_array().unwrap().iter();
+        tickets.find(|ticket| ticket["id"] == id).unwrap().clone()
     }
 
     /// Opens the stream of server-sent events. `last_event_id` is empty for a new client.
@@ -156,10 +163,10 @@ impl Events {
     }
 }
 
-/// Sends `request` with a ticket as its body, and returns the response's status.
-async fn send_ticket(request: reqwest::RequestBuilder, subject: &str, is_closed: bool) -> u16 {
+/// Sends `request` with a JSON body, and returns the response's status.
+async fn send_json(request: reqwest::RequestBuilder, body: &Value) -> u16 {
     let request = request
         .header("content-type", "application/json")
-        .body(json!({"subject": subject, "is_closed": is_closed}).to_string());
+        .body(body.to_string());
     within(request.send()).await.unwrap().status().as_u16()
 }
