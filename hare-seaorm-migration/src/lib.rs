@@ -91,6 +91,7 @@ mod m20270109_000001_hare_close_inbox;
 mod m20270109_000002_hare_close_tables;
 mod m20270109_000003_hare_add_backfills;
 mod m20270109_000004_hare_index_horizon;
+mod m20270110_000001_hare_add_delivered_at;
 mod outbox_table;
 mod privileges;
 #[cfg(feature = "sql")]
@@ -148,6 +149,7 @@ pub fn recommended_migrations() -> Vec<Box<dyn MigrationTrait>> {
         Box::new(m20270109_000002_hare_close_tables::Migration),
         Box::new(m20270109_000003_hare_add_backfills::Migration),
         Box::new(m20270109_000004_hare_index_horizon::Migration),
+        Box::new(m20270110_000001_hare_add_delivered_at::Migration),
     ]
 }
 

@@ -30,8 +30,6 @@ pub use crate::json::JsonText;
 pub use crate::logs::{error_chain, redaction::redact};
 pub use crate::outbox::{OutboxEntity, OutboxEvent};
 pub use crate::store::sql::conventions::last_error::is_deferral;
-#[cfg(feature = "dashboard")]
-pub use crate::store::sql::conventions::last_error::is_outage;
 pub use crate::text::{format_duration, format_time, pluralize, truncate};
 pub use crate::wakeup::OutboxWakeup;
 pub use crate::{library_column_getters, unregistered_entity};

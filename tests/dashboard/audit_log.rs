@@ -80,7 +80,7 @@ async fn recorded_changes_are_not_shown_as_a_backlog(t: TestDb) {
 async fn an_audit_log_has_no_actions(t: TestDb) {
     let site = serve(&t, "hare_history").await;
     let headers = [("x-user", "ada"), ("sec-fetch-site", "same-origin")];
-    for action in ["act=pause&topic=t", "act=retry&state=dead&number=1"] {
+    for action in ["act=pause&topic=t", "act=retry&state=dead"] {
         for response in [
             site.get(&format!("?{action}")).await,
             site.post(action, &headers).await,

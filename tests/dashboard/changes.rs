@@ -7,7 +7,7 @@ use hare_seaorm::outbox::Status;
 use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
-use crate::site::{Site, between, deliver, user_from_header, write};
+use crate::site::{Site, assert_contains, between, deliver, submit, user_from_header, write};
 
 const ADA: (&str, &str) = ("x-user", "ada");
 
@@ -76,7 +76,7 @@ async fn cross_site_requests_are_rejected(t: TestDb) {
 }
 
 #[on_every_backend]
-async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
+async fn a_bulk_retry_affects_only_the_confirmed_events(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
     for topic in ["mail.a", "mail.b", "other"] {
         write(&t, topic, "", "gone").await;
@@ -91,27 +91,13 @@ async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
     .replace("&amp;", "&");
     let confirmation = site.page(&retry_link).await;
     assert!(
-        confirmation.contains("Retry 2 dead letters?")
-            && confirmation.contains("name=\"number\" value=\"2\""),
+        confirmation.contains("Retry 2 dead letters?"),
         "{confirmation}"
     );
     write(&t, "mail.c", "", "gone").await;
     deliver(&t).await;
-    let confirmed = "act=retry&state=dead&topic=mail.*&number=";
-    let again = site
-        .post(&format!("{confirmed}2"), &[ADA])
-        .await
-        .text()
-        .await
-        .unwrap();
-    assert!(
-        again.contains("The matching events have changed")
-            && again.contains("Retry 3 dead letters?"),
-        "{again}"
-    );
-    assert_eq!(statuses(&t).await, [Status::DeadLettered; 4]);
-    let link = site.perform(&format!("{confirmed}3")).await;
-    assert!(site.page(&link).await.contains("Queued 3 events for retry"));
+    let link = site.perform(&submit(&confirmation)).await;
+    assert!(site.page(&link).await.contains("Queued 2 events for retry"));
     let all = statuses(&t).await;
     assert_eq!(
         all,
@@ -119,13 +105,13 @@ async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
             Status::Pending,
             Status::Pending,
             Status::DeadLettered,
-            Status::Pending
+            Status::DeadLettered
         ]
     );
     let operations = site.page("?show=operations").await;
     assert!(
         operations.contains(">ada</td>")
-            && operations.contains("Retried 3 events")
+            && operations.contains("Retried 2 events")
             && operations.contains("Topic: mail.*"),
         "{operations}"
     );
@@ -134,38 +120,31 @@ async fn a_bulk_retry_requires_confirming_the_current_count(t: TestDb) {
 #[on_every_backend]
 async fn a_bulk_delete_removes_only_the_confirmed_events(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    let shown = write(&t, "mail", "Customer:7", "gone").await.id;
+    write(&t, "mail", "Customer:8", "gone, with a payload").await;
+    let retried = write(&t, "fax", "Customer:9", "gone").await.id;
+    deliver(&t).await;
+    let confirmation = site.page("?act=delete&state=dead").await;
+    let listed = "<b>mail</b> <code>Customer:7</code><span class=\"error\">no such address";
+    assert_contains(&confirmation, &["Delete 3 dead letters?", listed]);
+    let admin = OutboxAdmin::new(t.db.clone());
     write(&t, "mail", "", "gone").await;
     deliver(&t).await;
-    let mark = async || {
-        between(
-            &site.page("?act=delete&state=dead").await,
-            "name=\"mark\" value=\"",
-            "\"",
-        )
-        .to_owned()
-    };
-    let confirmed = format!("act=delete&state=dead&number=1&mark={}", mark().await);
-    OutboxAdmin::new(t.db.clone())
-        .dead_letters()
-        .remove(&DeadLetterFilter::all())
-        .await
-        .unwrap();
-    write(&t, "mail", "", "gone").await;
-    deliver(&t).await;
-    let again = site.post(&confirmed, &[ADA]).await.text().await.unwrap();
+    let filter = DeadLetterFilter::all().ids([retried]);
+    admin.retry_dead_letters(&filter).await.unwrap();
+    let done = site.perform(&submit(&confirmation)).await;
+    assert_contains(&site.page(&done).await, &["Deleted 2 dead letters"]);
+    assert_eq!(statuses(&t).await, [Status::Pending, Status::DeadLettered]);
+
+    let log = site.page("?show=operations").await;
+    let entry = format!("{shown} (topic mail, ordering key Customer:7)");
+    assert_contains(&log, &["Selected: mail (2)", &entry, "Customer:8"]);
     assert!(
-        again.contains("The matching events have changed"),
-        "{again}"
+        !log.contains("gone") && !log.contains("no such address"),
+        "{log}"
     );
-    assert_eq!(statuses(&t).await, [Status::DeadLettered]);
-    site.perform(&format!("act=delete&state=dead&mark={}", mark().await))
-        .await;
-    assert_eq!(statuses(&t).await, []);
     let elsewhere = site
-        .post(
-            "act=retry&state=dead&number=9&outbox=billing_outbox",
-            &[ADA],
-        )
+        .post("act=retry&state=dead&outbox=billing_outbox", &[ADA])
         .await;
     assert_eq!(elsewhere.status(), StatusCode::NOT_FOUND);
 }

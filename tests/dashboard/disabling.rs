@@ -99,6 +99,19 @@ async fn an_operator_must_accept_a_gap(t: TestDb) {
     let (relay, _) = disable_hook(&t, "refused").await;
     expire_missed_event(&t, &relay).await;
     let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    // An event that a cleanup keeps only for another subscription is not sent either.
+    let id = t.outbox().await[0].id;
+    assert_contains(&site.page(&format!("?event={id}")).await, &["act=enable"]);
+    t.execute("UPDATE hare_outbox SET releases_key = TRUE")
+        .await;
+    assert!(
+        !site
+            .page(&format!("?event={id}"))
+            .await
+            .contains("act=enable")
+    );
+    t.execute("UPDATE hare_outbox SET releases_key = FALSE")
+        .await;
     let form = |missed| format!("subscription=hook&act=enable&missed={missed}");
     let headers = [("x-user", "ada"), ("sec-fetch-site", "same-origin")];
     let refusal = site.post(&form("send"), &headers).await;

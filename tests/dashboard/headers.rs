@@ -39,9 +39,9 @@ async fn a_header_value_links_to_the_events_with_exactly_that_header(t: TestDb) 
     }
 
     let page = site
-        .page("?act=delete&state=dead&select=all&header=user%3Dbarbara")
+        .page("?act=delete&state=dead&header=user%3Dbarbara")
         .await;
-    assert_contains(&page, &["Delete 2 dead letters?", "user=barbara"]);
+    assert_contains(&page, &["Delete 2 dead letters?", "Header: user=barbara"]);
     site.perform(&submit(&page)).await;
     assert_eq!(
         t.count("hare_operation WHERE reason LIKE '%barbara%'")

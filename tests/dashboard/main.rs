@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 mod audit_log;
+mod back;
 mod browser;
 mod causes;
 mod changes;
@@ -22,7 +23,9 @@ mod resend;
 mod retrying;
 mod round_trips;
 mod scheduling;
+mod searches;
 mod selection;
 mod site;
 mod stuck_events;
 mod subscriptions;
+mod waiting;

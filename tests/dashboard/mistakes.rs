@@ -70,9 +70,9 @@ async fn a_rejected_pause_returns_to_its_form(t: TestDb) {
     assert_response(response, 400, &texts).await;
     let response = site.post("act=pause&topic=a&minutes=soon", &[ADA]).await;
     assert_response(response, 400, &["number of minutes", "value=\"a\""]).await;
-    let form = format!("act=pause&topic={}", "a".repeat(66_000));
+    let form = format!("act=pause&topic={}", "a".repeat(1 << 20));
     let response = site.post_to("?act=pause&topic=mail", &form, &[ADA]).await;
-    assert_response(response, 413, &["64 KiB", "value=\"mail\""]).await;
+    assert_response(response, 413, &["1 MiB", "value=\"mail\""]).await;
     assert_eq!(t.count("hare_operation WHERE action = 'pause'").await, 0);
 }
 

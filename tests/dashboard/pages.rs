@@ -36,7 +36,7 @@ async fn the_overview_shows_alerts_for_failed_events(t: TestDb) {
     let site = Site::of(Dashboard::new(t.db.clone())).await;
     assert_contains(
         &site.page("").await,
-        &["No alerts", "No undelivered events"],
+        &["No alerts", "No undelivered events", "No charts yet"],
     );
     for (topic, payload) in [
         ("mail.a", "gone"),
@@ -58,7 +58,6 @@ async fn the_overview_shows_alerts_for_failed_events(t: TestDb) {
             "the bank answered 503",
             "no such address, see amqp://\u{2026}@mail/\u{2026}",
             "mail.a and 1 more",
-            "No charts yet",
         ],
     );
     assert!(!page.contains("s3cret"), "{page}");

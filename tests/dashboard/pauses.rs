@@ -62,3 +62,37 @@ async fn a_topic_is_paused_and_resumed_from_its_row(t: TestDb) {
         }
     }
 }
+
+#[on_backends(sqlite)]
+async fn resuming_says_if_another_pause_still_holds_the_topic(t: TestDb) {
+    let site = site(&t).await;
+    for (other, is_held) in [
+        ("topic=mail.*", true),
+        ("topic=*&subscription=mail", true),
+        ("topic=*&subscription=orders", false),
+        ("topic=order", false),
+    ] {
+        site.perform("act=pause&topic=mail.receipt").await;
+        site.perform(&format!("act=pause&{other}")).await;
+        let confirmation = site.page("?act=resume&topic=mail.receipt").await;
+        assert_eq!(confirmation.contains("Another pause"), is_held, "{other}");
+        let page = site.page(&site.perform(&submit(&confirmation)).await).await;
+        assert_eq!(page.contains("Topic resumed"), !is_held, "{other}");
+        assert_eq!(page.contains("another pause still"), is_held, "{other}");
+        site.perform(&format!("act=resume&{other}")).await;
+    }
+}
+
+#[on_backends(sqlite)]
+async fn the_topics_page_shows_every_pause(t: TestDb) {
+    let site = site(&t).await;
+    site.perform("act=pause&topic=*&subscription=mail").await;
+    site.perform("act=pause&topic=misspelled").await;
+    let page = site.page("?show=topics").await;
+    assert_contains(&page, &["<code>misspelled</code> was paused"]);
+    assert!(!between(&page, ">order</a>", "</tr>").contains("paused"));
+    let row = between(&page, ">mail.receipt</a>", "</tr>");
+    assert_contains(row, &["paused in mail"]);
+    let done = site.confirm(&link(row, "Resume")).await;
+    assert_eq!(done, "?show=topics&done=resume-1");
+}

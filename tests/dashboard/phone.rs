@@ -40,4 +40,20 @@ async fn a_long_subscription_name_and_a_long_header_name_fit_a_phone() {
         browser.evaluate(measure).await,
         json!({"pageOverflows": false, "nameIsCutOff": false, "valueIsSqueezed": false})
     );
+
+    // The filters leave room for events, and a desktop shows all of them.
+    let list = format!("http://{}/ops/outbox?show=events", site.address);
+    browser.open_tab(&list).await;
+    for (width, has_all_filters) in [(390, false), (1200, true)] {
+        browser.resize(width, 800).await;
+        let is_ready =
+            format!("innerWidth === {width} && document.querySelector('.scripted article')");
+        browser.wait_until(&is_ready).await;
+        let measure = "[document.querySelector('article').getBoundingClientRect().top < 400,
+            document.querySelector('[name=header]').checkVisibility()]";
+        assert_eq!(
+            browser.evaluate(measure).await,
+            json!([true, has_all_filters])
+        );
+    }
 }

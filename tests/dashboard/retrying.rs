@@ -8,7 +8,7 @@ use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 use reqwest::StatusCode;
 
 use crate::site::{
-    Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
+    Site, assert_contains, deliver, picky_receiver, submit, user_from_header, write,
 };
 
 const ACTION: &str = "act=dead_letter&state=retrying";
@@ -63,21 +63,13 @@ async fn only_the_confirmed_events_are_dead_lettered(t: TestDb) {
         &site.page("?show=events&state=retrying").await,
         &["Dead-letter all"],
     );
-    let confirm = async || {
-        let page = site.page(&format!("?{ACTION}&topic=bank")).await;
-        let mark = between(&page, "name=\"mark\" value=\"", "\"");
-        format!("{ACTION}&topic=bank&mark={mark}")
-    };
-    let outdated = confirm().await;
+    let confirmation = site.page(&format!("?{ACTION}&topic=bank&q=503")).await;
     write(&t, "bank", "c", "busy").await;
     deliver(&t).await;
-    let refused = site
-        .post(&outdated, &[("x-user", "ada"), SAME_ORIGIN])
+    t.execute("UPDATE hare_outbox SET last_error = 'another error'")
         .await;
-    assert_contains(&refused.text().await.unwrap(), &["Confirm again"]);
-    assert_eq!(t.count(DEAD).await, 0);
-    site.perform(&confirm().await).await;
-    assert_eq!(t.count(DEAD).await, 2);
+    site.perform(&submit(&confirmation)).await;
+    assert_eq!(t.count(DEAD).await, 1);
 }
 
 #[on_every_backend]

@@ -62,7 +62,7 @@ async fn act_on_the_only_match(site: &Site, list: &str, button: &str) {
     );
     let confirmation = site.page(&link(&page, button)).await;
     let done = site.perform(&submit(&confirmation)).await;
-    assert!(done.contains("-1&"), "{list}: {done}");
+    assert!(done.ends_with("-1"), "{list}: {done}");
 }
 
 async fn dead_letters(t: &TestDb) -> Vec<outbox::Model> {
@@ -259,7 +259,7 @@ async fn values_without_the_quoted_marker_are_trimmed_and_otherwise_literal(t: T
         ("a%0Ab", "a\nb"),
         ("a%3F", "a?"),
     ] {
-        site.perform(&format!("act=retry&state=dead&number=1&topic={sent}"))
+        site.confirm(&format!("?act=retry&state=dead&topic={sent}"))
             .await;
         assert!(
             dead_letters(&t)

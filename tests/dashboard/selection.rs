@@ -6,10 +6,12 @@ use axum::http::StatusCode;
 use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
 use hare_seaorm::{OutboxRelay, Subscription};
+use hare_seaorm_tests::bench::at;
+use hare_seaorm_tests::subscriptions::write_bulk;
 use hare_seaorm_tests::{TestDb, on_backends, on_every_backend};
 
 use crate::site::{
-    Site, assert_contains, between, deliver, picky_receiver, user_from_header, write,
+    Site, assert_contains, between, deliver, picky_receiver, submit, user_from_header, write,
 };
 
 const ADA: (&str, &str) = ("x-user", "ada");
@@ -32,6 +34,7 @@ async fn fail_twice(t: &TestDb, payload: &str) -> Site {
 fn rows(page: &str) -> Vec<String> {
     let fields = page.split("name=\"row\"").skip(1);
     let values = fields.map(|field| between(field, "value=\"", "\""));
+    let values = values.flat_map(str::split_whitespace);
     values.map(|value| format!("&row={value}")).collect()
 }
 
@@ -85,29 +88,26 @@ async fn an_action_affects_each_selected_event_only_in_its_own_subscription(t: T
 }
 
 #[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
-async fn only_a_confirmed_select_parameter_reaches_all_subscriptions(t: TestDb) {
+async fn only_a_form_that_names_its_events_changes_them(t: TestDb) {
     let site = fail_twice(&t, "gone").await;
     let id = t.outbox().await[0].id;
     let row = &rows(&site.page("?show=events&state=dead").await)[0];
-    let page = site.page("?act=retry&state=dead&select=all").await;
+    let page = site.page("?act=retry&state=dead").await;
     assert_contains(&page, &["Retry 4 dead letters?", "<li>sms (2)</li>"]);
-    let mark = between(&page, "name=\"mark\" value=\"", "\"");
     for (form, status) in [
-        ("act=retry&number=4".to_owned(), 303),
+        ("act=retry".to_owned(), 200),
         (format!("act=delete&event={id}"), 303),
-        (format!("act=delete&mark={mark}"), 404),
-        ("act=retry&select=all&number=4".to_owned(), 200),
-        (format!("act=delete&select=all&topic=a&mark={mark}"), 200),
-        ("act=retry&select=rows&number=4".to_owned(), 400),
+        ("act=delete&topic=a".to_owned(), 200),
+        ("act=retry&select=all".to_owned(), 400),
+        ("act=retry&select=rows".to_owned(), 400),
         ("act=retry&select=rows&row=7".to_owned(), 400),
-        (format!("act=retry&number=4{row}"), 400),
+        (format!("act=retry{row}"), 400),
     ] {
         let response = site.post(&format!("{form}&state=dead"), &[ADA]).await;
         assert_eq!(response.status().as_u16(), status, "{form}");
         assert_eq!(t.count(DEAD).await, 4, "{form}");
     }
-    site.perform(&format!("act=retry&state=dead&select=all&mark={mark}"))
-        .await;
+    site.perform(&submit(&page)).await;
     assert_eq!(t.count(DEAD).await, 0);
     assert_eq!(t.count("hare_operation WHERE action = 'retry'").await, 1);
 }
@@ -164,4 +164,24 @@ async fn rows_are_selected_in_an_outbox_without_subscriptions(t: TestDb) {
         .await;
     let ids = Vec::from_iter(t.outbox().await.iter().map(|event| event.id));
     assert_eq!(ids, [kept.id]);
+}
+
+#[on_backends(postgres, sqlite, matrix(mariadb, mysql))]
+async fn the_largest_selection_fits_its_form(t: TestDb) {
+    write_bulk(&t, 10_003, 100).await;
+    let now = at(&t, 0.0);
+    t.execute(&format!("UPDATE hare_outbox SET dead_lettered_at = {now}"))
+        .await;
+    let site = Site::of(Dashboard::new(t.db.clone()).operator(user_from_header)).await;
+    let page = site.page("?act=delete&state=dead").await;
+    assert_contains(
+        &page,
+        &["More than 10,000", "first 100. Topics: bulk (10,000)"],
+    );
+    // A browser encodes a space as `+`, and leaves the other characters of an id alone.
+    let rows = between(&page, "name=\"row\" value=\"", "\"").replace(' ', "+");
+    site.perform(&format!("act=delete&state=dead&select=rows&row={rows}"))
+        .await;
+    assert_eq!(t.count("hare_outbox").await, 3);
+    assert_contains(&site.page("?show=operations").await, &["and 9,950 more"]);
 }

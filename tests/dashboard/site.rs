@@ -114,6 +114,11 @@ impl Site {
         );
         link.unwrap()
     }
+
+    /// Opens the confirmation at `link` and submits it. Returns the target of the redirect.
+    pub(crate) async fn confirm(&self, link: &str) -> String {
+        self.perform(&submit(&self.page(link).await)).await
+    }
 }
 
 /// Enqueues an event. An empty `key` means that it has no ordering key.

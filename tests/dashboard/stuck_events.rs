@@ -120,7 +120,7 @@ async fn deleting_several_dead_letters_warns_about_the_events_that_they_block(t:
         write(&t, "order", key, payload).await;
     }
     let site = dispatch(&t).await;
-    let page = site.page("?act=delete&state=dead&select=all").await;
+    let page = site.page("?act=delete&state=dead").await;
     assert_contains(&page, &["3 events are blocked by these dead letters"]);
     let retry = submit(page.split_once("Retry instead").unwrap().0);
     let done = site.perform(&retry).await;

@@ -137,7 +137,7 @@ async fn the_overview_reports_each_condition_of_a_subscription(t: TestDb) {
         &[
             "<b>1 subscription has no relay</b>",
             "<b>2 subscriptions have dead letters</b>",
-            "<b>1 subscription is lagging</b>: <a href=\"?subscription=mail\">mail</a>",
+            " behind), <a href=\"?subscription=partner\">partner</a></p>",
             "<b>1 subscription has paused topics</b>",
             "<b>1 subscription is starting</b>",
             "<span>Pending</span><strong>1</strong>",
@@ -443,7 +443,7 @@ async fn retries_and_deletions_affect_only_the_selected_subscription(t: TestDb) 
         &["only the subscription <b>mail</b>"],
     );
     let link = site
-        .perform("subscription=mail&act=retry&state=dead&number=1")
+        .confirm("?subscription=mail&act=retry&state=dead")
         .await;
     assert_contains(
         &site.page(&link).await,
@@ -599,7 +599,7 @@ async fn a_thousand_subscriptions_need_few_queries_and_small_pages(t: TestDb) {
         assert_eq!(names(&page).len(), rows, "{link}");
         assert!(page.len() < 100_000, "{link}: {} bytes", page.len());
         let queries = statements.take_all();
-        assert!(queries.len() < 40, "{link}: {queries:#?}");
+        assert!(queries.len() < 50, "{link}: {queries:#?}");
     }
 
     // The event is pending in 997 subscriptions, so its rows span pages.

@@ -114,7 +114,8 @@ async fn install_adds_to_a_migrators_tables_and_keeps_their_optional_indexes(t: 
 
     install(&t.db).await.unwrap();
     let after = schema(&t).await;
-    for line in &before {
+    // On SQLite, a line is a whole table, and a later migration adds a column to this one.
+    for line in before.iter().filter(|line| !line.contains("\"ended_by\"")) {
         assert!(after.contains(line), "{line}");
     }
     assert_eq!(t.count("hare_schedule").await, 0);
@@ -157,6 +158,7 @@ async fn released_sql_steps_keep_their_numbers() {
         "26 m20270109_000002_hare_close_tables",
         "27 m20270109_000003_hare_add_backfills",
         "28 m20270109_000004_hare_index_horizon",
+        "29 m20270110_000001_hare_add_delivered_at",
     ];
     assert_eq!(steps("0").await, released);
     assert_eq!(steps("3").await, released[3..]);

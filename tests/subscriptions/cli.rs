@@ -667,9 +667,37 @@ async fn enable_sends_the_rest_only_if_the_gap_is_accepted(t: TestDb) {
 #[on_backends(sqlite)]
 async fn enable_can_skip_the_missed_events(t: TestDb) {
     let (relay, _) = disable_hook(&t, "refused").await;
+    let missed = t.outbox().await[1].id.to_string();
+    let reason = [
+        "hook: subscription disabled since",
+        "enable --send-missed -- 'hook'`",
+    ];
+    assert_prints(&t, &["show", &missed], 0, &reason).await;
     let enable = ["subscriptions", "enable", "hook", "--skip-missed"];
     assert_prints(&t, &enable, 0, &["is enabled, without its missed events"]).await;
+    assert_prints(&t, &["show", &missed], 0, &["hook: not delivered"]).await;
     assert_eq!(flush(&relay).await.delivered, 0);
     write(&t, "order", None).await;
     assert_eq!(flush(&relay).await.delivered, 1);
+}
+
+#[on_backends(sqlite)]
+async fn show_reports_an_outage_for_an_event_that_was_never_sent(t: TestDb) {
+    let bank = MemoryDelivery::new();
+    bank.fail_when(|_: &Model| Some(DeliveryError::unavailable("amqp://me:s3cret@host is down")));
+    let relay =
+        OutboxRelay::with_subscriptions(t.db.clone()).subscribe(Subscription::new("bank", bank));
+    for _ in 0..2 {
+        write(&t, "refund", None).await;
+    }
+    relay.flush(10).await.unwrap();
+    t.execute("UPDATE hare_delivery SET last_error = NULL WHERE sequence = 2")
+        .await;
+    let id = t.outbox().await[1].id.to_string();
+    let reason = [
+        "bank: receiver unavailable: amqp://",
+        "retry --subscription 'bank'`",
+    ];
+    assert_prints(&t, &["show", &id], 0, &reason).await;
+    assert_prints(&t, &["show", &id, "--json"], 0, &["is down"]).await;
 }

@@ -2,7 +2,11 @@
 //! also during an outage with a large backlog.
 //! `scripts/soak dashboard` runs this with a million events.
 
+use std::time::Instant;
+
+use hare_seaorm::admin::OutboxAdmin;
 use hare_seaorm::dashboard::Dashboard;
+use hare_seaorm::relay::DeadLetterFilter;
 use hare_seaorm_tests::bench::at;
 use hare_seaorm_tests::cost::read_so_far;
 use hare_seaorm_tests::statements::Statements;
@@ -91,11 +95,12 @@ async fn assert_costs(t: &TestDb, pages: &[(&str, &str, usize)]) {
     for &(link, text, bound) in pages {
         let before = read_so_far(&one, t.backend).await;
         statements.take_all();
+        let started = Instant::now();
         let response = client.get(format!("{url}{link}")).send().await.unwrap();
         let page = response.text().await.unwrap();
-        let queries = statements.take_all().len();
+        let (time, queries) = (started.elapsed(), statements.take_all().len());
         let read = read_so_far(&one, t.backend).await - before;
-        println!("{link}: {queries} statements, {read} rows");
+        println!("{link}: {queries} statements, {read} rows, {time:.0?}");
         assert!(page.contains(text), "{link}: {page}");
         assert!(queries < 50, "{link}: {queries} statements");
         assert!(read < bound as i64, "{link}: {read} rows");
@@ -133,7 +138,7 @@ async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
     // MariaDB and MySQL also count the rows of `hare_subscription` and of temporary tables.
     let fixed = 20 * SUBSCRIPTIONS;
     let backlog = events / 50;
-    let list = fixed + 5 * backlog;
+    let list = fixed + 10 * backlog;
     let statistics = 5 * fixed + 30 * backlog + 8 * events.min(100_000);
     let pages = [
         ("?show=events", "and 999 more", list),
@@ -155,18 +160,45 @@ async fn a_page_reads_the_backlog_but_not_the_history(t: TestDb) {
     // Counts stop at 200,000 rows and samples at 20,000. The summary reads the backlog's index
     // entries once, and MariaDB and MySQL pass them again to count the dead letters.
     let counted = events.min(200_000);
+    // A list reads one sample for the counts on its tabs, and one for outages.
+    let list = list + 6 * 20_000;
     let pending = list + 5 * counted;
     let overview = statistics + 3 * counted + 12 * 20_000 + 2 * events;
     // MariaDB and MySQL pass the index entries of pending rows to reach the dead letters.
     let dead = match t.backend {
         Backend::Postgres => list,
-        _ => list + events,
+        _ => list + 2 * events,
     };
     let pages = [
-        ("?show=events", ">pending</span>", list),
-        ("?show=events&state=pending", ">pending</span>", pending),
+        ("?show=events", ">unavailable</span>", dead),
+        ("?show=events&state=pending", ">unavailable</span>", pending),
         ("?show=events&state=dead", ">dead letter</span>", dead),
         ("", "connection refused", overview),
     ];
     assert_costs(&t, &pages).await;
+
+    // A later page of dead letters does not read all of them.
+    t.execute("UPDATE hare_delivery SET dead_lettered_at = created_at WHERE published_at IS NULL")
+        .await;
+    analyze(&t).await;
+    let middle = events / 2;
+    let page = format!("?show=events&state=dead&q=bulk&below={middle}");
+    let selected = format!("{page}&subscription=customer");
+    let pages = [&page, &selected].map(|link| (link.as_str(), ">dead letter</span>", fixed));
+    assert_costs(&t, &pages).await;
+    let one = t.another_pool(1).await;
+    let (admin, all) = (OutboxAdmin::new(one.clone()), DeadLetterFilter::all());
+    for admin in [admin.subscription("customer").await.unwrap(), admin] {
+        let before = read_so_far(&one, t.backend).await;
+        let page = admin
+            .dead_letters()
+            .list(&all, 100, Some(middle as i64))
+            .await
+            .unwrap();
+        let read = read_so_far(&one, t.backend).await - before;
+        println!("a page of the API: {read} rows");
+        assert_eq!(page[0].sequence, middle as i64 + 1);
+        // A page across subscriptions has room for a row in each of them.
+        assert!(read < 3 * fixed as i64, "{read} rows");
+    }
 }

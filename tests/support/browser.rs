@@ -29,6 +29,11 @@ pub struct Browser {
 
 impl Browser {
     pub async fn open(url: &str) -> Self {
+        Self::open_with(url, &[]).await
+    }
+
+    /// Like [`open`](Self::open), with further command-line arguments.
+    pub async fn open_with(url: &str, arguments: &[&str]) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let mut process = Command::new("sh")
             .args([
@@ -37,6 +42,7 @@ impl Browser {
                 "sh",
             ])
             .args(chromium::arguments(profile.path()))
+            .args(arguments)
             .arg("--remote-debugging-pipe")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -112,6 +118,19 @@ impl Browser {
     pub async fn click(&mut self, selector: &str) {
         let script = format!("document.querySelector({}).click(), true", json!(selector));
         eventually(async || self.evaluate(&script).await == true).await;
+    }
+
+    /// Focuses the first element that matches `selector`, and types `key` as a user does. Chromium
+    /// restores only the fields that a user has edited.
+    pub async fn type_key(&mut self, selector: &str, key: char) {
+        let script = format!("document.querySelector({}).focus(), true", json!(selector));
+        eventually(async || self.evaluate(&script).await == true).await;
+        for kind in ["keyDown", "keyUp"] {
+            let code = u32::from(key.to_ascii_uppercase());
+            let event =
+                json!({"type": kind, "key": key, "text": key, "windowsVirtualKeyCode": code});
+            self.call("Input.dispatchKeyEvent", event).await;
+        }
     }
 
     /// Sets the size of the screen, in pixels.

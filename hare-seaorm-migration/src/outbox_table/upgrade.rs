@@ -16,12 +16,14 @@ use crate::m20261226_000001_hare_create_horizon::Migration as CreateHorizon;
 use crate::m20261227_000001_hare_create_rate_limit::Migration as CreateRateLimit;
 use crate::m20270108_000001_hare_create_form::Migration as CreateForm;
 use crate::m20270109_000004_hare_index_horizon::Migration as IndexHorizon;
+use crate::m20270110_000001_hare_add_delivered_at::Migration as AddDeliveredAt;
 use crate::privileges::KEEP_NOTHING;
 use crate::utf8mb4;
 
 /// The side tables that the library names without a schema, whichever schema the outbox is in.
-const SHARED_TABLES: [(&str, &dyn MigrationTrait); 6] = [
+const SHARED_TABLES: [(&str, &dyn MigrationTrait); 7] = [
     ("hare_operation", &CreateOperation),
+    ("hare_operation", &AddDeliveredAt),
     ("hare_attempt", &CreateAttempt),
     ("hare_horizon", &CreateHorizon),
     ("hare_horizon", &IndexHorizon),

@@ -65,15 +65,14 @@ pub(crate) fn by_queue(events: &[QueuedEvent]) -> Vec<QueueSelection> {
             subscription: event.subscription.clone(),
             ids: Vec::new(),
         });
-        queue.ids.push(event.id);
+        queue.ids.push(event.event.id);
     }
     queues.into_values().collect()
 }
 
 impl OutboxAdmin {
-    /// Returns the newest `limit` events that match `filter`, whose state must be [`State::Dead`]
-    /// or [`State::Retrying`]. If the filter covers subscriptions, up to `limit` of their events
-    /// follow.
+    /// Returns the newest `limit` events that match `filter`, whose state must be an undelivered
+    /// one. If the filter covers subscriptions, up to `limit` of their events follow.
     pub(crate) async fn failed_events(
         &self,
         filter: &SearchFilter,
@@ -81,10 +80,10 @@ impl OutboxAdmin {
     ) -> Result<Vec<QueuedEvent>, Error> {
         let scope = SearchScope::Undelivered { below: i64::MAX };
         let store = self.store()?;
-        let mut events = store.search_ids(filter, scope, limit).await?;
+        let mut events = store.search_queued(filter, scope, limit).await?;
         if filter.covers_subscriptions {
             let store = store.across_subscriptions();
-            events.extend(store.search_ids(filter, scope, limit).await?);
+            events.extend(store.search_queued(filter, scope, limit).await?);
         }
         Ok(events)
     }

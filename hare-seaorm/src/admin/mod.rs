@@ -64,6 +64,7 @@ mod catch_up;
 mod cleanup;
 mod dead_letters;
 mod in_transaction;
+pub(crate) mod obstacles;
 mod pauses;
 mod queue_actions;
 mod queues;

@@ -63,9 +63,10 @@ impl OutboxAdmin {
             return Ok(result);
         }
         let description = format!("{SINGLE_EVENT_PREFIX}{id} (topic {})", event.topic);
+        let action = Action::Resend(event.published_at);
         let outbox = &self.outbox;
         outbox.wake_relays().await;
-        outbox.record(Action::Resend, None, description, 1).await?;
+        outbox.record(action, None, description, 1).await?;
         Ok(queued)
     }
 }

@@ -8,24 +8,24 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use itertools::Itertools;
 use sea_orm::prelude::DateTimeUtc;
 use tokio::time::Instant;
-use uuid::Uuid;
 
-use super::{ListedEvent, OutboxAdmin};
+use super::obstacles::Obstacles;
+use super::{ListedEvent, OutboxAdmin, WaitsFor};
 use crate::delivery::header_filter::{has_library_prefix, parse_headers};
 use crate::error::Error;
 use crate::event::Status;
-use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
 use crate::json::JsonText;
 use crate::store::Store;
 use crate::store::inspect::events::{DeliveredFilter, ListOptions};
+use crate::store::inspect::operations::Listing;
 use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, SearchScope, State};
 use crate::store::inspect::statistics::{
     CountsByMinute, FinishedCount, MAX_COUNTED_EVENTS, RetainedRange,
 };
 use crate::store::operate::cleanup::FinalState;
-use crate::store::sql::conventions::backfill::backfill_recipient;
 use crate::store::verify::Needs;
 
 /// After this time, a search starts no further query and returns a partial page.
@@ -40,6 +40,12 @@ const MAX_WINDOW: i64 = 50_000;
 
 /// The maximum window size of a search that has to read payloads and headers.
 const MAX_BODY_SEARCH_WINDOW: i64 = 5_000;
+
+/// How many sequences a later page of undelivered events scans before it uses their index.
+const NEXT_PAGE_WINDOW: i64 = 10_000;
+
+/// The maximum number of queues for which a page looks up why events are pending.
+pub(crate) const MAX_EXPLAINED_QUEUES: usize = 8;
 
 /// The maximum number of sequences that are scanned to count the events written per minute, and a
 /// subscription's deliveries per minute. Across subscriptions, it limits the rows instead.
@@ -96,6 +102,8 @@ pub(crate) struct RecentActivity {
     pub(crate) written: CountsByMinute,
     /// The first minute for which `written` is complete.
     pub(crate) written_from: i64,
+    /// The delivered events that became pending again, per minute.
+    pub(crate) resent: CountsByMinute,
     pub(crate) delivered: Vec<FinishedCount>,
     pub(crate) dead: Vec<FinishedCount>,
     /// Whether `delivered` omits the events before the newest [`MAX_ACTIVITY_SEQUENCES`]. That
@@ -163,27 +171,38 @@ impl OutboxAdmin {
         limit: usize,
     ) -> Result<SearchPage, Error> {
         let store = self.store()?;
+        let mut page;
         if filter.covers_subscriptions && filter.state.is_some() {
             let subscriptions = store.across_subscriptions();
-            let mut page = search_queue(&subscriptions, filter, i64::MIN, limit).await?;
+            page = search_queue(&subscriptions, filter, i64::MIN, limit).await?;
             let end = page.next.map_or(i64::MIN, |cursor| cursor.sequence);
             page.merge(search_queue(&store, filter, end, limit).await?, limit);
-            return Ok(page);
+        } else {
+            page = search_queue(&store, filter, i64::MIN, limit).await?;
         }
-        let mut page = search_queue(&store, filter, i64::MIN, limit).await?;
-        if filter.covers_subscriptions {
-            summarise_subscriptions(&store, &mut page.events).await?;
+        if !self.is_audit_log()
+            && matches!(filter.state, None | Some(State::Pending | State::Retrying))
+        {
+            let obstacles = self.obstacles().await?;
+            if filter.covers_subscriptions && filter.state.is_none() {
+                summarise_subscriptions(&store, &obstacles, &mut page.events).await?;
+            }
+            add_reasons(&store, &obstacles, &mut page.events).await?;
         }
         Ok(page)
     }
 
-    /// Returns the event with this sequence, without its payload, or `None` if there is none.
-    pub(crate) async fn event_by_sequence(
+    /// Returns the event with this sequence and the reason why it waits, if it is pending.
+    pub(crate) async fn pending_by_sequence(
         &self,
+        obstacles: &Obstacles,
         sequence: i64,
-    ) -> Result<Option<ListedEvent>, Error> {
+    ) -> Result<Option<(ListedEvent, WaitsFor)>, Error> {
         let (store, options) = (self.store()?, ListOptions::default());
-        Ok(store.events_by_sequence(&options, &[sequence]).await?.pop())
+        let event = store.events_by_sequence(&options, &[sequence]).await?.pop();
+        let mut reasons = obstacles.reasons(&store, &[sequence]).await?;
+        let event = event.filter(|event| event.status == Status::Pending);
+        Ok(event.zip(reasons.remove(&sequence)))
     }
 
     /// Counts the events that were written, delivered and dead-lettered in each minute of the last
@@ -231,6 +250,7 @@ impl OutboxAdmin {
             retained,
             written,
             written_from,
+            resent: Vec::new(),
             delivered: store
                 .count_finished_by_minute(FinalState::Published)
                 .await?,
@@ -257,6 +277,7 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
         retained,
         written: CountsByMinute::new(),
         written_from: retained.now.timestamp() / 60 - 60,
+        resent: Vec::new(),
         delivered: Vec::new(),
         dead: store
             .count_finished_by_minute(FinalState::DeadLettered)
@@ -281,6 +302,17 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
             });
         }
     }
+    // A resend overwrites the row's delivery, so only the audit log has the earlier one.
+    for resend in store.operations(Listing::RecentResends).await? {
+        activity.resent.push((resend.began_at.timestamp() / 60, 1));
+        activity
+            .delivered
+            .extend(resend.delivered_at.map(|at| FinishedCount {
+                minute: at.timestamp() / 60,
+                events: 1,
+                due_since: None,
+            }));
+    }
     if store.spans_subscriptions() {
         // Undispatched events are part of the backlog, but have no rows in subscriptions yet.
         let undispatched = store.for_outbox().count_pending_by_minute().await?;
@@ -289,35 +321,43 @@ async fn subscription_activity(store: &Store) -> Result<RecentActivity, Error> {
     Ok(activity)
 }
 
-/// Returns the subscriptions that should have an event of `topic`, judging by their current
-/// definitions. Deleting a dead letter leaves no row, so only this comparison reveals it.
-pub(crate) fn expected_subscriptions<'s>(
-    subscriptions: &'s SubscriptionSet,
-    id: Uuid,
-    topic: &str,
-    headers: &str,
-    dispatched_at: DateTimeUtc,
-) -> Vec<&'s StoredSubscription> {
-    // The snapshots of a subscription's backfill go to no other subscription.
-    let recipient = backfill_recipient(headers, id);
-    let is_expected = |stored: &&StoredSubscription| {
-        let has_retained = stored.start == Start::Retained && stored.has_initial_events();
-        (stored.created_at <= dispatched_at || has_retained)
-            && (stored.disabled).is_none_or(|disabled| disabled.at > dispatched_at)
-            && recipient.is_none_or(|recipient| recipient == stored.id)
-            && stored.matches(topic)
+/// Looks up why the pending `hits` wait, in the first [`MAX_EXPLAINED_QUEUES`] queues. A hit that
+/// stands for several subscriptions gets the reason of the one that it names.
+async fn add_reasons(
+    store: &Store,
+    obstacles: &Obstacles,
+    hits: &mut [SearchHit],
+) -> Result<(), Error> {
+    let queue_of = |hit: &SearchHit| match &hit.summarised {
+        _ if hit.event.status != Status::Pending => None,
+        None => Some(hit.subscription.clone()),
+        Some(group) => Some(Some(
+            obstacles.subscriptions.named(&group.name)?.reference(),
+        )),
     };
-    subscriptions.list.iter().filter(is_expected).collect()
+    let queues = hits.iter().filter_map(queue_of);
+    let queues = queues.unique_by(|queue| queue.as_ref().map(|it| it.id));
+    for queue in Vec::from_iter(queues.take(MAX_EXPLAINED_QUEUES)) {
+        let is_in_queue = |hit: &&mut SearchHit| queue_of(hit).as_ref() == Some(&queue);
+        let hits = Vec::from_iter(hits.iter_mut().filter(is_in_queue));
+        let sequences = Vec::from_iter(hits.iter().map(|hit| hit.event.sequence));
+        let store = queue.map_or_else(|| store.clone(), |it| store.for_subscription(it));
+        let mut reasons = obstacles.reasons(&store, &sequences).await?;
+        for hit in hits {
+            hit.waits_for = reasons.remove(&hit.event.sequence);
+        }
+    }
+    Ok(())
 }
 
 /// Replaces the state of each dispatched event with its most urgent state in any subscription.
-async fn summarise_subscriptions(store: &Store, hits: &mut [SearchHit]) -> Result<(), Error> {
+async fn summarise_subscriptions(
+    store: &Store,
+    obstacles: &Obstacles,
+    hits: &mut [SearchHit],
+) -> Result<(), Error> {
     let sequences: Vec<i64> = hits.iter().map(|hit| hit.event.sequence).collect();
     let states = store.shared_states(&sequences).await?;
-    let subscriptions = match hits.iter().any(|hit| hit.is_dispatched) {
-        true => store.subscriptions().await?,
-        false => SubscriptionSet::default(),
-    };
     for hit in hits {
         let state = states.iter().find(|state| state.id == hit.event.id);
         if let (true, Some(dispatched_at)) = (hit.is_dispatched, hit.published_at)
@@ -325,10 +365,9 @@ async fn summarise_subscriptions(store: &Store, hits: &mut [SearchHit]) -> Resul
         {
             let headers = hit.headers.as_ref().map_or("{}", JsonText::as_str);
             let (id, topic) = (hit.event.id, &hit.event.topic);
-            let expected =
-                expected_subscriptions(&subscriptions, id, topic, headers, dispatched_at);
+            let expected = obstacles.recipients(id, topic, headers, dispatched_at);
             let delivered = state.map_or(0, |state| state.subscriptions.count);
-            hit.lacks_subscription = expected.len() as u64 > delivered;
+            hit.lacks_subscription = expected.count() as u64 > delivered;
         }
         if let Some(state) = state {
             hit.is_dispatched = false;
@@ -353,6 +392,15 @@ async fn search_queue(
         Some(cursor) => cursor.sequence.saturating_add(1),
         None => i64::MAX,
     };
+    // The indexes by state are not in sequence order, so each page reads all their entries. If
+    // the matches fill several pages, the next ones are usually close to the cursor.
+    if filter.after.is_some() && filter.state.is_some_and(|state| state != State::Delivered) {
+        let from = below.saturating_sub(NEXT_PAGE_WINDOW).max(end);
+        let page = search_by_sequence(store, filter, from..below, limit).await?;
+        if page.next.is_some() && !page.timed_out {
+            return Ok(page);
+        }
+    }
     // Dead letters and pending events are indexed by state, so a single query can search all
     // events in either state. For pending events, which include retrying ones, that query is
     // fast enough only if the backlog is small. Every other search scans the table by sequence.

@@ -1,18 +1,20 @@
-//! Loads a single event and determines why it has not been delivered.
+//! Loads a single event with its delivery state.
 
-use sea_orm::prelude::DateTimeUtc;
+use std::collections::HashSet;
+
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use uuid::Uuid;
 
-use super::{OutboxAdmin, TopicPause, WaitsFor};
+use super::obstacles::{Obstacles, reason_of_subscription};
+use super::{OutboxAdmin, WaitsFor};
 use crate::error::Error;
-use crate::event::subscription::EventInSubscription;
+use crate::event::subscription::{EventInSubscription, Start};
 use crate::logs::redaction::redact;
-use crate::outbox::listed::ListedEvent;
 use crate::outbox::{self, Status};
 use crate::store::queue::attempts::FailedAttempt;
 use crate::store::sql::conventions::dispatched::is_dispatched;
+use crate::store::sql::conventions::erased::is_erased;
 use crate::store::sql::conventions::parked::is_parked_until;
 use crate::store::verify::Needs;
 use crate::text::format_time;
@@ -37,7 +39,13 @@ pub struct ShownEvent {
     /// The [selected subscription](OutboxAdmin::subscription), to which the fields above refer.
     pub subscription: Option<String>,
     /// The event's state in each subscription to which it has been dispatched, ordered by name.
+    ///
+    /// The event also counts as pending in a subscription that is disabled, or for which a relay
+    /// has not queued it yet. A handle that selects such a subscription does not find it.
     pub subscriptions: Vec<EventInSubscription>,
+    /// The subscriptions that have the event's topic but will not get the event. It was deleted or
+    /// skipped there, has expired or been erased, or they had other topics at the time.
+    pub missing_from: Vec<String>,
 }
 
 /// The step of delivery that a [`ShownEvent`] describes.
@@ -84,6 +92,7 @@ impl Serialize for ShownEvent {
         map.serialize_entry("failed_attempts", &self.failed_attempts)?;
         if self.stage == Stage::Dispatched {
             map.serialize_entry("subscriptions", &self.subscriptions)?;
+            map.serialize_entry("missing_from", &self.missing_from)?;
         }
         map.end()
     }
@@ -121,29 +130,6 @@ fn serialize_row<S: Serializer>(
     Ok(map)
 }
 
-impl WaitsFor {
-    /// Returns the reason why `event` is undelivered, ignoring earlier events of its ordering key.
-    /// `now` is the database's current time.
-    fn for_event(event: &outbox::Model, now: DateTimeUtc, pauses: &[TopicPause]) -> Self {
-        if event.dead_lettered_at.is_some() {
-            return Self::Decision;
-        }
-        match (event.lease_until, event.next_attempt_at) {
-            (Some(lease_until), _) if lease_until >= now => Self::Outcome {
-                relay: event.leased_by.clone().unwrap_or_default(),
-                lease_until,
-            },
-            // Do not report a *parked* event as scheduled. A relay parks a blocked event by setting
-            // `next_attempt_at` to a marker in the year 9999, so that claims skip the event.
-            (_, Some(due_at)) if due_at > now && !is_parked_until(due_at) => Self::Time { due_at },
-            _ => match pauses.iter().find(|pause| pause.includes(&event.topic)) {
-                Some(pause) => Self::Paused(pause.clone()),
-                None => Self::Relay,
-            },
-        }
-    }
-}
-
 impl OutboxAdmin {
     /// Returns the event with this id, its failed attempts and the reason why it is undelivered.
     ///
@@ -160,57 +146,68 @@ impl OutboxAdmin {
     /// This method is cancel safe. It only reads.
     #[doc(alias = "describe", alias = "inspect", alias = "stuck")]
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
-        let is_selected = self.check_selected().await?;
-        let Some(mut shown) = self.show_in_queue(id).await? else {
-            return Ok(None);
-        };
-        if shown.stage == Stage::Dispatched {
-            let queues = self.each_subscription().await?;
-            for state in &mut shown.subscriptions {
-                let name = Some(state.subscription.as_str());
-                let found = queues.binary_search_by_key(&name, |it| it.subscription_name());
-                if let (Ok(index), false) = (found, state.status == Status::Published) {
-                    let in_queue = queues[index].show_in_queue(id).await?;
-                    state.waits_for = in_queue.and_then(|shown| shown.waits_for);
-                }
-            }
-        } else if !is_selected
-            && (shown.stage, shown.status) == (Stage::Delivery, Status::Pending)
-            && self.store()?.has_subscriptions().await?
-        {
-            // Pauses, delays and earlier events do not hold up a dispatch.
-            (shown.stage, shown.waits_for) = (Stage::Undispatched, Some(WaitsFor::Relay));
+        self.check_selected().await?;
+        let mut shown = self.show_in_queue(id).await?;
+        if let Some(shown) = &mut shown {
+            let obstacles = self.obstacles().await?;
+            self.explain(shown, &obstacles, usize::MAX).await?;
         }
-        Ok(Some(shown))
+        Ok(shown)
     }
 
-    /// Like [`show`](Self::show), but explains the event only in this handle's own queue, so the
-    /// number of queries does not grow with the subscriptions.
+    /// Adds the reasons to an event from [`show_in_queue`](Self::show_in_queue). Of the
+    /// subscriptions that have the event, only the `limit` most urgent get one.
+    pub(crate) async fn explain(
+        &self,
+        shown: &mut ShownEvent,
+        obstacles: &Obstacles,
+        limit: usize,
+    ) -> Result<(), Error> {
+        let (store, sequence) = (self.store()?, shown.event.sequence);
+        let reason = async |store| {
+            let mut reasons = obstacles.reasons(&store, &[sequence]).await?;
+            // An event that has been delivered meanwhile is still shown as pending.
+            Ok::<_, Error>(reasons.remove(&sequence).or(Some(WaitsFor::Relay)))
+        };
+        let has_subscriptions = !obstacles.subscriptions.list.is_empty();
+        match (shown.stage, shown.status) {
+            (Stage::Dispatched, _) => {
+                shown
+                    .subscriptions
+                    .sort_by_key(EventInSubscription::urgency);
+                for state in shown.subscriptions.iter_mut().take(limit) {
+                    if state.status != Status::Published
+                        && let Some(stored) = obstacles.subscriptions.named(&state.subscription)
+                    {
+                        state.waits_for =
+                            reason(store.for_subscription(stored.reference())).await?;
+                    }
+                }
+                shown.add_absences(obstacles);
+            }
+            (Stage::Recorded, _) | (_, Status::Published) => {}
+            (_, Status::DeadLettered) if shown.subscription.is_none() => {
+                shown.waits_for = Some(WaitsFor::Decision);
+            }
+            _ => {
+                if has_subscriptions && shown.subscription.is_none() {
+                    shown.stage = Stage::Undispatched;
+                }
+                shown.waits_for = reason(store).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`show`](Self::show), but without any reason.
     pub(crate) async fn show_in_queue(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
         let store = self.verified(Needs::SHOW).await?;
         store.require_queue(&[]).await?;
-        let Some((event, now)) = store.find_event::<outbox::Model>(id).await? else {
+        let Some((event, _)) = store.find_event::<outbox::Model>(id).await? else {
             return Ok(None);
         };
         let status = Status::of(&event);
         let failed_attempts = store.failed_attempts(id).await?;
-        let waits_for = if status == Status::Published || self.is_audit_log() {
-            None
-        } else {
-            let pauses = self.stored_pauses().await?;
-            // The *head* of an ordering key is its earliest event that is pending or is a blocking
-            // dead letter. If `event` is the head itself, no earlier event blocks it.
-            let head = store.head_of_same_key::<outbox::Model>(id).await?;
-            Some(match head {
-                Some(head) if status == Status::Pending && head.sequence < event.sequence => {
-                    WaitsFor::Earlier {
-                        waits_for: Box::new(WaitsFor::for_event(&head, now, &pauses)),
-                        event: Box::new(into_listed_event(head)),
-                    }
-                }
-                _ => WaitsFor::for_event(&event, now, &pauses),
-            })
-        };
         let subscriptions = store.subscriptions_of_event(id).await?;
         let subscription = self.subscription_name().map(str::to_owned);
         // A new subscription can also get a retained event that was delivered directly.
@@ -225,24 +222,53 @@ impl OutboxAdmin {
             status,
             stage,
             subscription,
-            waits_for,
+            waits_for: None,
             failed_attempts,
             subscriptions,
+            missing_from: Vec::new(),
         }))
     }
 }
 
-/// Converts a full row to a [`ListedEvent`] without a payload.
-fn into_listed_event(event: outbox::Model) -> ListedEvent {
-    ListedEvent {
-        status: Status::of(&event),
-        sequence: event.sequence,
-        id: event.id,
-        topic: event.topic,
-        ordering_key: event.ordering_key,
-        created_at: event.created_at,
-        attempts: event.attempts,
-        last_error: event.last_error,
-        payload: None,
+impl ShownEvent {
+    /// Adds the subscriptions that should have this dispatched event, but have no row for it.
+    fn add_absences(&mut self, obstacles: &Obstacles) {
+        let (event, states) = (&self.event, &mut self.subscriptions);
+        let queued: HashSet<_> = states.iter().map(|it| it.subscription.clone()).collect();
+        let due_at = event.next_attempt_at.filter(|at| !is_parked_until(*at));
+        // `releases_key` marks a published event as expired.
+        let is_sendable =
+            !event.releases_key && !is_erased(event.id, &event.payload, &event.headers);
+        let offered_at = event.published_at.max(due_at);
+        let dispatched_at = event
+            .published_at
+            .filter(|_| is_dispatched(event.leased_by.as_deref()));
+        let recipients =
+            |at| obstacles.recipients(event.id, &event.topic, event.headers.as_str(), at);
+        let recipients = dispatched_at.into_iter().flat_map(recipients);
+        for stored in recipients.filter(|stored| !queued.contains(&*stored.name)) {
+            let subscription = stored.name.to_string();
+            let will_be_queued = match stored.missed_since {
+                Some(since) => Some(since) <= offered_at,
+                None => {
+                    stored.start == Start::Retained && !stored.is_started
+                        || stored.pending_copy.is_some() && due_at > event.published_at
+                }
+            };
+            if will_be_queued && is_sendable {
+                states.push(EventInSubscription {
+                    subscription,
+                    status: Status::Pending,
+                    attempts: 0,
+                    last_error: None,
+                    published_at: None,
+                    dead_lettered_at: None,
+                    waits_for: reason_of_subscription(stored),
+                });
+            } else {
+                self.missing_from.push(subscription);
+            }
+        }
+        states.sort_by(|one, other| one.subscription.cmp(&other.subscription));
     }
 }

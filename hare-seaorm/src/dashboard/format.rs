@@ -71,7 +71,7 @@ pub(super) fn relative_time(time: DateTimeUtc, now: DateTimeUtc) -> Html {
 pub(super) fn compact_time(time: DateTimeUtc, now: DateTimeUtc) -> Html {
     const MAX_RELATIVE_AGE: TimeDelta = TimeDelta::hours(3);
     if now - time > MAX_RELATIVE_AGE {
-        time_element(time, &time.format("%b %-d, %H:%M").to_string())
+        time_element(time, &time.format("%b %-d, %H:%M UTC").to_string())
     } else {
         relative_time(time, now)
     }
@@ -79,7 +79,7 @@ pub(super) fn compact_time(time: DateTimeUtc, now: DateTimeUtc) -> Html {
 
 /// Renders `time` as a full date and time in UTC.
 pub(super) fn absolute_time(time: DateTimeUtc) -> Html {
-    time_element(time, &time.format("%Y-%m-%d %H:%M:%S").to_string())
+    time_element(time, &time.format("%Y-%m-%d %H:%M:%S UTC").to_string())
 }
 
 /// Renders a `<time>` element that shows `text`, with the exact time as its tooltip.

@@ -16,8 +16,8 @@
 //!
 //! # Alerts
 //!
-//! The overview shows an alert for each unavailable receiver. It also shows these conditions of a
-//! subscription, with the most urgent first:
+//! The overview lists these conditions of a subscription, with the most urgent first. A condition
+//! gets an alert unless another alert explains it, as an outage explains lag.
 //!
 //! | Condition | Meaning |
 //! |---|---|
@@ -41,22 +41,21 @@
 //! | *Topic* | A topic name, or a prefix followed by `*` |
 //! | *Exact key* | One ordering key |
 //! | *Header* | One header with exactly this value, as in `user=barbara` |
-//! | *Payload or headers* | Part of the payload or headers |
+//! | *Payload or headers* | Part of the payload or headers; spaces in JSON do not matter |
 //!
 //! To filter any page by subscription, add `?subscription=NAME`. Without that filter, counts and
 //! charts include an event once for each subscription. The parameter `exact_topic` selects a topic
 //! without treating `*` as a wildcard.
 //!
-//! A bulk action asks for confirmation, and skips a selected row whose status has changed since. In
-//! a script, a form without `subscription` affects only the outbox table. Add `select=all` to
-//! include the subscriptions.
+//! A bulk action asks for confirmation, and then changes only the confirmed events. It skips those
+//! whose status has changed since.
 //!
 //! A form acts once, even if it is submitted twice or to two dashboard processes. That relies on
 //! its `token` field, so a script's form without one acts every time. The result is shown once,
 //! which needs a short-lived cookie, `hare_notice`.
 //!
 //! An event is *partly delivered* if a subscription has its topic but not the event. An operator
-//! may have deleted the dead letter, or the subscription was disabled or had other topics at the
+//! may have deleted the dead letter, or the subscription is disabled or had other topics at the
 //! time.
 //!
 //! A pause of the whole outbox can be resumed only from the outbox's pages. A topic whose name
@@ -71,7 +70,9 @@
 //! | Failed attempts of an event | The latest 50 | `hare-outbox show` |
 //! | Errors in lists and alerts | 500 characters | The event's page |
 //! | Changed fields and headers | 200 of each, 2,000 characters per value | `hare-outbox show` |
-//! | Audit log | The latest 100 actions | The table `hare_operation` |
+//! | Events of a bulk action | 100 when confirming, 50 in the audit log | Counts by topic |
+//! | Why a listed event is pending | For 8 subscriptions per page | The event's page |
+//! | Counts on the status tabs | Up to 20,000; none in a search | `hare-outbox status` |
 //! | The number of changes in `hare_history` | Up to 200,000 | `hare-outbox status` |
 //!
 //! An event's page lists the other events of its ordering key. That search has a time limit, so on
@@ -118,7 +119,8 @@ use outbox::Outbox;
 use params::{Params, is_control};
 use view::{Reply, Scope, View};
 
-const MAX_FORM_BYTES: usize = 64 * 1024;
+/// The size limit of a form, which has room for the ids of all events that one action can change.
+const MAX_FORM_BYTES: usize = 1024 * 1024;
 
 /// The status and the plain text of the response to a request that is not admitted.
 type Refusal = (StatusCode, &'static str);
@@ -377,7 +379,7 @@ async fn submit(
     } else if view.operator.is_none() {
         view.read_only_page()
     } else if form.is_none() {
-        let problem = "No changes were made, because the form is larger than 64 KiB";
+        let problem = "No changes were made, because the form is larger than 1 MiB";
         pages::render(view.with_problem(StatusCode::PAYLOAD_TOO_LARGE, problem)).await
     } else {
         pages::submit(view).await

@@ -56,9 +56,14 @@ pub(super) fn render(result: &str) -> Option<Html> {
         }
         ("resume", 0) => "The topic was not paused",
         ("resume", _) => "Topic resumed",
+        ("still_paused", 0) => "There is no such pause, but another pause still holds the topic",
+        ("still_paused", _) => {
+            "The pause has ended, but another pause still holds the topic. The Topics page lists it"
+        }
         ("enable", 0) => "The subscription was not disabled",
         ("enable", _) => "Subscription enabled",
         _ => return None,
     };
-    Some(html! { p.done.problem[action == "unmatched_pause"] role="status" { (text) "." } })
+    let is_problem = matches!(action, "unmatched_pause" | "still_paused");
+    Some(html! { p.done.problem[is_problem] role="status" { (text) "." } })
 }

@@ -7,13 +7,21 @@ use parking_lot::Mutex;
 use sea_orm::DatabaseConnection;
 
 use super::cache::Cache;
-use super::stats::OutboxStats;
+use super::stats::{OutboxStats, load_topics};
 use super::subscription_stats::SubscriptionStats;
 use crate::admin::{OutboxAdmin, RecordedChanges};
 use crate::error::Error;
+use crate::store::inspect::statistics::UndeliveredCounts;
 
 /// The number of queues whose statistics are kept while no request uses them.
 const MAX_CACHED_QUEUES: usize = 32;
+
+/// The statistics of one queue. The list of events needs only the cheaper counts.
+#[derive(Default)]
+struct QueueCaches {
+    stats: Cache<OutboxStats>,
+    counts: Cache<Vec<UndeliveredCounts>>,
+}
 
 /// An outbox table and its cached statistics, which all requests share.
 pub(super) struct Outbox {
@@ -22,7 +30,7 @@ pub(super) struct Outbox {
     pub(super) admin: OutboxAdmin,
     /// The statistics of the outbox (`None`) and of its subscriptions. The key is the id, because a
     /// new subscription can have the name of a removed one.
-    stats_caches: Mutex<HashMap<Option<i64>, Arc<Cache<OutboxStats>>>>,
+    stats_caches: Mutex<HashMap<Option<i64>, Arc<QueueCaches>>>,
     subscriptions_cache: Cache<SubscriptionStats>,
     /// Used instead of the other caches if the table is an audit log (`hare_history`).
     pub(super) audit_log_cache: Cache<RecordedChanges>,
@@ -47,17 +55,27 @@ impl Outbox {
         admin: &OutboxAdmin,
         covers_subscriptions: bool,
     ) -> Result<Arc<OutboxStats>, Error> {
-        let id = admin.store()?.subscription().map(|selected| selected.id);
         let load = OutboxStats::load(admin, covers_subscriptions);
-        self.stats_cache(id).get_or_load(load).await
+        self.caches_of(admin)?.stats.get_or_load(load).await
     }
 
-    fn stats_cache(&self, subscription_id: Option<i64>) -> Arc<Cache<OutboxStats>> {
+    /// Like [`stats`](Self::stats), but loads only [`OutboxStats::topics`].
+    pub(super) async fn counts(
+        &self,
+        admin: &OutboxAdmin,
+        covers_subscriptions: bool,
+    ) -> Result<Arc<Vec<UndeliveredCounts>>, Error> {
+        let load = load_topics(admin, covers_subscriptions);
+        self.caches_of(admin)?.counts.get_or_load(load).await
+    }
+
+    fn caches_of(&self, admin: &OutboxAdmin) -> Result<Arc<QueueCaches>, Error> {
+        let subscription_id = admin.store()?.subscription().map(|selected| selected.id);
         let mut caches = self.stats_caches.lock();
         if caches.len() >= MAX_CACHED_QUEUES && !caches.contains_key(&subscription_id) {
             caches.retain(|id, cache| id.is_none() || Arc::strong_count(cache) > 1);
         }
-        Arc::clone(caches.entry(subscription_id).or_default())
+        Ok(Arc::clone(caches.entry(subscription_id).or_default()))
     }
 
     /// Returns the cached state of all subscriptions. Loads it if it is missing or expired, or if

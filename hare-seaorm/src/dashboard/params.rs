@@ -65,6 +65,19 @@ impl Params {
         self.get(name)?.parse().ok()
     }
 
+    /// Returns the name of a parameter whose value contains a NUL.
+    pub(super) fn with_nul(&self) -> Option<&str> {
+        let (name, _) = self.0.iter().find(|(_, value)| value.contains('\0'))?;
+        Some(name)
+    }
+
+    /// Returns a link to the page that these parameters select, with the notice for `done`.
+    pub(super) fn page_link(&self, done: &str) -> String {
+        let pairs = self.0.iter().map(|(name, value)| (&**name, &**value));
+        let pairs = pairs.filter(|(name, _)| !matches!(*name, QUOTED | "done"));
+        query_link(pairs.chain([("done", done)]))
+    }
+
     /// Returns a hash of all parameters that is the same in every process.
     pub(super) fn digest(&self) -> Uuid {
         let hash = Sha256::digest(serde_json::json!(self.0).to_string());

@@ -13,7 +13,6 @@ use crate::admin::OutboxAdmin;
 use crate::admin::search::RecentActivity;
 use crate::error::Error;
 use crate::event::outage::Outage;
-use crate::event::topics::TopicFilter;
 use crate::store::Store;
 use crate::store::inspect::statistics::{
     CountsByMinute, ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS, UndeliveredCounts,
@@ -77,12 +76,11 @@ impl OutboxStats {
         let subscriptions = covers_subscriptions.then(|| admin.across_subscriptions());
         let mut stores = vec![admin.store()?];
         stores.extend(subscriptions.as_ref().map(OutboxAdmin::store).transpose()?);
-        let (mut topics, mut top_errors, mut pending) = (Vec::new(), Vec::new(), 0);
+        let topics = load_topics(admin, covers_subscriptions).await?;
+        let (mut top_errors, mut pending) = (Vec::new(), 0);
         for store in &stores {
-            topics.extend(store.count_undelivered().await?);
             top_errors.extend(store.top_errors(MAX_TOP_ERRORS).await?);
         }
-        topics.sort_by_key(urgency);
         let outages = load_outages(&stores[0]).await?;
         let widest = subscriptions.as_ref().unwrap_or(admin);
         let activity = widest.recent_activity().await?;
@@ -137,10 +135,23 @@ impl OutboxStats {
     }
 }
 
+/// Returns the value of [`OutboxStats::topics`].
+pub(super) async fn load_topics(
+    admin: &OutboxAdmin,
+    covers_subscriptions: bool,
+) -> Result<Vec<UndeliveredCounts>, Error> {
+    let store = admin.store()?;
+    let mut topics = store.count_undelivered().await?;
+    if covers_subscriptions {
+        topics.extend(store.across_subscriptions().count_undelivered().await?);
+    }
+    topics.sort_by_key(urgency);
+    Ok(topics)
+}
+
 /// Returns up to [`MAX_OUTAGES`] outages among the first pending events of one queue.
 pub(super) async fn load_outages(store: &Store) -> Result<Vec<Outage>, Error> {
-    let (all, limit) = (TopicFilter::default(), Some(MAX_SCANNED_EVENTS + 1));
-    let mut outages = store.find_outages(&all, limit).await?;
+    let mut outages = store.sample_outages().await?;
     outages.truncate(MAX_OUTAGES);
     Ok(outages)
 }
@@ -204,14 +215,15 @@ impl LastHour {
             };
             // Move `due_since` and `pending` back to the start of this minute. The events that were
             // delivered or dead-lettered during the minute become pending again. The events that
-            // were written during the minute are subtracted.
+            // were written or resent during the minute are subtracted.
             due_since = chain(&activity.delivered, &activity.dead)
                 .filter(|group| group.minute == epoch_minute)
                 .filter_map(|group| group.due_since)
                 .chain(due_since)
                 .min();
             let finished = minute.delivered + events_in(&dead_lettered, epoch_minute);
-            pending = pending.map(|pending| (pending + finished).saturating_sub(minute.written));
+            let added = minute.written + events_in(&activity.resent, epoch_minute);
+            pending = pending.map(|pending| (pending + finished).saturating_sub(added));
             minutes.push(minute);
         }
         minutes.reverse();
@@ -278,6 +290,7 @@ mod tests {
             },
             written: written.to_vec(),
             written_from: NOW - 60,
+            resent: Vec::new(),
             delivered: delivered.iter().map(group).collect(),
             dead: vec![group(&(NOW, 1))],
             omits_old_events: false,

@@ -48,6 +48,8 @@ pub(super) struct SubscriptionState {
     pub(super) backlog: SubscriptionBacklog,
     failures: SubscriptionFailures,
     is_paused: bool,
+    /// Whether it has a pause of its own, instead of only one of the whole outbox.
+    has_own_pause: bool,
     /// Its outages. They are loaded only for the first [`MAX_OUTAGES`] unavailable subscriptions.
     pub(super) outages: Vec<Outage>,
 }
@@ -72,6 +74,23 @@ impl SubscriptionState {
                 !self.stored.has_initial_events() && !self.failures.has_start_failed
             }
         }
+    }
+
+    /// Returns whether it has `condition`, and that is not the effect of another problem.
+    /// `is_lag_explained` says whether pauses or the wait for a dispatch cause all of its lag.
+    pub(super) fn needs_alert(
+        &self,
+        condition: Condition,
+        is_lag_explained: impl Fn() -> bool,
+    ) -> bool {
+        let is_cause = |it| !matches!(it, Condition::Lagging | Condition::Paused) && self.has(it);
+        self.has(condition)
+            && match condition {
+                Condition::Lagging => !Condition::iter().any(is_cause) && !is_lag_explained(),
+                Condition::Retrying => !self.has(Condition::Unavailable),
+                Condition::Paused => self.has_own_pause,
+                _ => true,
+            }
     }
 
     /// Returns the sort key: its conditions, then the most dead letters. The lag is left out,
@@ -115,6 +134,7 @@ impl SubscriptionStats {
                 failures: summary.failures,
                 is_paused: paused.contains(&*stored.name)
                     || stored.topic_filter().overlaps(&paused_topics),
+                has_own_pause: paused.contains(&*stored.name),
                 outages: Vec::new(),
                 stored,
             })

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Html, html};
+use sea_orm::DbBackend;
 use uuid::Uuid;
 
 use super::outbox::Outbox;
@@ -26,6 +27,9 @@ const SUBSCRIPTION_ID: &str = "subscription_id";
 
 /// The random field that makes an action's form [act once](super::submission).
 pub(super) const TOKEN: &str = "token";
+
+/// The link to the page on which an action began.
+pub(super) const BACK: &str = "back";
 
 /// With more subscriptions than this, their filter is a text input instead of a list.
 const MAX_SUBSCRIPTION_CHOICES: usize = 100;
@@ -55,8 +59,7 @@ pub(super) enum Tab {
 pub(super) enum Scope {
     /// An outbox without subscriptions.
     DirectOutbox,
-    /// An outbox and all its subscriptions. An action covers the subscriptions only if its `select`
-    /// parameter says so.
+    /// An outbox and all its subscriptions.
     AllSubscriptions,
     Subscription(SubscriptionRef),
 }
@@ -93,6 +96,16 @@ impl View<'_> {
             return Some(self.error_page(StatusCode::NOT_FOUND, "Outbox not found", text));
         }
         match self.admin.verified(Needs::DASHBOARD).await {
+            Ok(store)
+                if store.backend() == DbBackend::Postgres
+                    && let Some(name) = self.params.with_nul() =>
+            {
+                let text = format!(
+                    "The field `{name}` has a NUL character, which PostgreSQL does not accept. Go \
+                     back and remove it."
+                );
+                return Some(self.error_page(StatusCode::BAD_REQUEST, "Invalid request", &text));
+            }
             Ok(_) => {}
             Err(Error::Config(problem)) => return Some(self.unreadable_page(&problem)),
             Err(error) => return Some(self.failure_page(&error).await),
@@ -188,6 +201,14 @@ impl View<'_> {
         }
     }
 
+    /// Returns the value of [`BACK`] for this page's actions. A confirmation passes on its own.
+    pub(super) fn back(&self) -> String {
+        match self.params.get("act") {
+            Some(_) => self.params.get(BACK).unwrap_or_default().to_owned(),
+            None => self.params.page_link(""),
+        }
+    }
+
     /// Returns a link to the page of the selected outbox or subscription that the query parameters
     /// in `pairs` select. If `pairs` is empty, the link leads to the overview.
     pub(super) fn link<'a>(&'a self, pairs: impl IntoIterator<Item = Param<'a>>) -> String {
@@ -260,22 +281,24 @@ impl View<'_> {
         label: &str,
         pairs: &[(&str, &str)],
     ) -> Html {
+        let back = self.back();
+        let pairs = pairs.iter().copied().chain([(BACK, back.as_str())]);
         match self.operator {
-            Some(_) => link_button(label, &self.queue_link(name, pairs.iter().copied())),
+            Some(_) => link_button(label, &self.queue_link(name, pairs)),
             None => Html::default(),
         }
     }
 
     /// Renders a form's hidden inputs for `fields` and for the selected outbox and subscription.
-    /// Omits empty values. The form of an action also gets a new [`TOKEN`].
+    /// Omits empty values. The form of an action also gets [`BACK`] and a new [`TOKEN`].
     pub(super) fn hidden_fields(&self, fields: &[(&str, &str)]) -> Html {
         let id = self.subscription().map(|selected| selected.id.to_string());
-        let token = Uuid::now_v7().to_string();
+        let (token, back) = (Uuid::now_v7().to_string(), self.back());
         let mut fields = fields.to_vec();
         fields.extend(self.subscription_param());
         if fields.iter().any(|(name, _)| *name == "act") {
             fields.extend(id.as_deref().map(|id| (SUBSCRIPTION_ID, id)));
-            fields.push((TOKEN, &token));
+            fields.extend([(BACK, &*back), (TOKEN, &token)]);
         }
         self.outbox_fields(&fields)
     }
@@ -308,7 +331,7 @@ impl View<'_> {
             ..TextInput::default()
         };
         html! {
-            form.queue method="get" {
+            form.queue method="get" autocomplete="off" {
                 (self.outbox_fields(fields))
                 label {
                     "Subscription "

@@ -106,6 +106,20 @@ pub struct EventInSubscription {
     pub waits_for: Option<WaitsFor>,
 }
 
+impl EventInSubscription {
+    /// Returns the sort key that puts dead letters first, then failures, and deliveries last.
+    pub(crate) fn urgency(&self) -> (bool, bool, bool, bool) {
+        let is_pending = self.status == Status::Pending;
+        let is_delivered = self.status == Status::Published;
+        (
+            is_delivered,
+            is_pending,
+            self.attempts == 0,
+            self.last_error.is_none(),
+        )
+    }
+}
+
 /// Identifies a stored subscription. Its id is never used again, but its name can be.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SubscriptionRef {

@@ -3,6 +3,7 @@
 use sea_orm::prelude::DateTimeUtc;
 use serde::{Serialize, Serializer};
 
+use super::disabling::Disabled;
 use super::listed::ListedEvent;
 use super::pause::TopicPause;
 use super::serialize;
@@ -15,6 +16,28 @@ use crate::text::format_time;
 pub enum WaitsFor {
     /// The event is due, and is waiting for a relay that serves its topic to claim it.
     Relay,
+    /// The event is due, but its receiver is unavailable. A running relay probes the receiver, and
+    /// [`retry_waiting`](crate::admin::OutboxAdmin::retry_waiting) makes it probe at once.
+    Receiver {
+        /// The error of the last send.
+        #[serde(serialize_with = "serialize::error")]
+        error: String,
+        /// The topic of that send, if it is not this event's. The database does not record which
+        /// topics share a receiver. If these two do not, the event only waits for a relay.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        other_topic: Option<String>,
+    },
+    /// The subscription is disabled. It gets the event if it is
+    /// [enabled](crate::admin::OutboxAdmin::enable_subscription) with its missed events.
+    Disabled(Disabled),
+    /// The subscription delivers nothing until a change to it is complete.
+    ///
+    /// A relay must first queue its retained, missed or scheduled events, or discard some.
+    Subscription {
+        /// Whether the change is a switch back to direct relays, which no relay completes. If it
+        /// was interrupted, repeat it.
+        is_switching_back: bool,
+    },
     /// The event is in flight: a relay holds its lease.
     ///
     /// If that relay has crashed, another relay delivers the event after the lease expires.

@@ -229,7 +229,10 @@ impl<E: OutboxEntity> OutboxHandle<E> {
         events: u64,
     ) -> Result<Option<Uuid>, Error> {
         if self.operator.is_none()
-            && !matches!(action, Action::DeadLetter | Action::Retry | Action::Resend)
+            && !matches!(
+                action,
+                Action::DeadLetter | Action::Retry | Action::Resend(_)
+            )
         {
             return Ok(None);
         }

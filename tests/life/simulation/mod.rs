@@ -9,6 +9,7 @@
 mod copies;
 mod operator;
 mod process;
+mod reasons;
 mod receivers;
 mod steps;
 mod world;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
+use hare_seaorm::delivery::DeliveryError;
 use hare_seaorm::delivery::webhook::{PublicUrlPolicy, Target};
 use hare_seaorm::testing::TestClock;
 use hare_seaorm::{
@@ -99,7 +100,11 @@ pub fn webhook(url: String) -> WebhookDelivery {
 }
 
 fn handle(outside: &Outside, consumer: Consumer, work: impl FnOnce(&mut Consumers)) -> Result<()> {
-    let mut state = outside.call(consumer).map_err(|it| anyhow!("{it}"))?;
+    let mut state = outside.call(consumer).map_err(|it| match it.as_u16() {
+        422 => anyhow!(DeliveryError::failed(it.to_string()).permanent()),
+        503 => anyhow!(DeliveryError::unavailable(it.to_string())),
+        _ => anyhow!("{it}"),
+    })?;
     work(&mut state);
     Ok(())
 }

@@ -130,7 +130,8 @@ pub enum Step {
     },
     Hours(u32),
     CleanUp,
-    /// The consumer answers with this HTTP status, or its handler fails unless that is 200.
+    /// The consumer answers with this HTTP status, or its handler fails unless that is 200. With
+    /// 503, it is unavailable.
     Answer(Consumer, u16),
     Enable {
         sends_missed: bool,
@@ -138,6 +139,8 @@ pub enum Step {
     Pause(Consumer),
     Resume(Consumer),
     RetryDeadLetters(Consumer),
+    /// Asks why the consumer's newest undelivered event waits, and acts on each answer.
+    Troubleshoot(Consumer),
     CatchUp,
     Backfill(Consumer),
     CancelBackfill(Consumer),
@@ -182,7 +185,7 @@ pub fn generate(seed: u64) -> (Setup, Vec<Step>) {
     };
     // Each life leaves out some themes, so that the others meet more often.
     let mut themes: Vec<Theme> = vec![write, write, write, write, write, routine, routine, routine];
-    for theme in [pull, outage, deploy, operate, restore, erase] as [Theme; _] {
+    for theme in [pull, outage, incident, deploy, operate, restore, erase] as [Theme; _] {
         themes.extend(random.random_bool(0.6).then_some(theme));
     }
     let mut steps = Vec::new();
@@ -260,6 +263,29 @@ fn outage(random: &mut StdRng, process: usize) -> Vec<Step> {
             Step::Enable { sends_missed },
         ],
     }
+}
+
+fn incident(random: &mut StdRng, process: usize) -> Vec<Step> {
+    let (who, entity) = pick(
+        random,
+        &[
+            (Consumer::Accounts, Entity::Account),
+            (Consumer::Ledger, Entity::Invoice),
+            (Consumer::Endpoint, Entity::Invoice),
+        ],
+    );
+    let mut steps = Vec::new();
+    for _ in 0..2 {
+        let answer = Step::Answer(who, pick(random, &[200, 410, 422, 500, 503, 503]));
+        steps.push(pick(random, &[answer, answer, answer, Step::Pause(who)]));
+        let write = Write::Save(entity, pick(random, &[0, 0, 2]));
+        steps.extend([Step::Write(process, write), Step::Flush(process)]);
+    }
+    steps.push(Step::Troubleshoot(pick(
+        random,
+        &[who, who, Consumer::Reminders],
+    )));
+    steps
 }
 
 fn deploy(random: &mut StdRng, process: usize) -> Vec<Step> {

@@ -50,6 +50,7 @@ pub struct Model {
     pub required: BTreeSet<Key>,
     /// Whether a process has subscribed to lines.
     pub has_lines: bool,
+    pub paused: BTreeSet<Consumer>,
     pub debts: Debts,
 }
 
@@ -109,8 +110,15 @@ impl<'t> World<'t> {
             Step::CleanUp => self.clean_up().await?,
             Step::Answer(who, status) => drop(self.env.outside.lock().answers.insert(who, status)),
             Step::Enable { sends_missed } => self.enable(sends_missed).await?,
-            Step::Pause(who) => drop(self.admin_of(who).await?.pause("*").await?),
-            Step::Resume(who) => drop(self.admin_of(who).await?.resume("*").await?),
+            Step::Pause(who) => {
+                self.admin_of(who).await?.pause("*").await?;
+                self.model.paused.insert(who);
+            }
+            Step::Resume(who) => {
+                self.admin_of(who).await?.resume("*").await?;
+                self.model.paused.remove(&who);
+            }
+            Step::Troubleshoot(who) => Box::pin(self.troubleshoot(who)).await?,
             Step::RetryDeadLetters(who) => self.retry_dead_letters(who).await?,
             Step::CatchUp => self.catch_up().await?,
             Step::Backfill(who) => self.backfill(who).await?,

@@ -380,7 +380,11 @@ impl Output {
             for state in &shown.subscriptions {
                 extra_fields.push(("Subscription", describe_state(event.id, state)));
             }
-            if shown.subscriptions.is_empty() {
+            for name in &shown.missing_from {
+                let state = format!("{}: not delivered, and not queued", sanitize(name));
+                extra_fields.push(("Subscription", state));
+            }
+            if shown.subscriptions.is_empty() && shown.missing_from.is_empty() {
                 extra_fields.push(("Subscriptions", "none".to_owned()));
             }
         }
@@ -610,7 +614,9 @@ fn describe_state(id: Uuid, state: &EventInSubscription) -> String {
         Some(waits_for) => explain_wait(waits_for, id, state.attempts, last_error, subscription),
         None => text_status(Stage::Delivery, state.status),
     };
-    format!("{name}: {reason}{}", last_error_suffix(last_error))
+    let is_quoted = matches!(state.waits_for, Some(WaitsFor::Receiver { .. }));
+    let suffix = last_error_suffix(last_error.filter(|_| !is_quoted));
+    format!("{name}: {reason}{suffix}")
 }
 
 /// Returns the header of a list of failed events, in which the column of the time is named `time`.

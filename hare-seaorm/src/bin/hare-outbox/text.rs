@@ -101,7 +101,7 @@ pub(crate) fn subscription_flag(subscription: Option<&str>) -> String {
 }
 
 /// Quotes `text` as one argument for a POSIX shell.
-fn quote(text: &str) -> String {
+pub(crate) fn quote(text: &str) -> String {
     format!("'{}'", sanitize(text).replace('\'', r"'\''"))
 }
 

@@ -1,13 +1,13 @@
 //! Explains to the user why an event has not been delivered.
 
-use hare_seaorm::__private::{is_deferral, is_outage};
+use hare_seaorm::__private::is_deferral;
 use hare_seaorm::admin::WaitsFor;
 use hare_seaorm::outbox::Status;
 use uuid::Uuid;
 
 use crate::text::{
-    counted, describe_pause, format_time, last_error_suffix, resume_command, sanitize,
-    subscription_flag,
+    counted, describe_pause, format_time, last_error_suffix, quote, resume_command, sanitize,
+    sanitize_error, subscription_flag,
 };
 
 /// Explains why the event `id`, which has failed `attempts` times, has not been delivered.
@@ -58,18 +58,39 @@ pub(crate) fn explain_wait(
             let (id, error) = (event.id, last_error_suffix(event.last_error.as_deref()));
             format!("blocked by {kind} {id} with the same ordering key{error}")
         }
-        WaitsFor::Relay if is_outage(last_error) => format!(
-            "receiver unavailable; a running relay delivers the event once the receiver recovers; \
-             to probe it now, run `hare-outbox retry{flag}`"
+        WaitsFor::Receiver { error, other_topic } => format!(
+            "receiver unavailable{}: {}; a running relay delivers the event once the receiver \
+             recovers; to probe it now, run `hare-outbox retry{flag}`",
+            (other_topic.as_deref()).map_or_default(|topic| {
+                format!(", if it is also that of `{}`", sanitize(topic))
+            }),
+            sanitize_error(error)
         ),
+        WaitsFor::Disabled(disabled) => format!(
+            "subscription disabled since {} ({}); to send the event, run \
+             `hare-outbox subscriptions enable --send-missed -- {}`",
+            format_time(disabled.at),
+            disabled.reason.as_str(),
+            quote(subscription.unwrap_or_default())
+        ),
+        WaitsFor::Subscription {
+            is_switching_back: true,
+        } => "switching back to direct relays; if \
+            that was interrupted, run `hare-outbox subscriptions switch-back` again"
+            .to_owned(),
+        WaitsFor::Subscription { .. } => {
+            "subscription changing; a relay that serves it must first \
+            queue or discard earlier events"
+                .to_owned()
+        }
         WaitsFor::Relay if subscription.is_some() => {
-            "waiting for a relay; if this lasts, check that a relay serves the subscription, that \
-             its `topics` include this topic and that the receiver is available"
+            "waiting for a relay; if this lasts, check that a relay serves the subscription and \
+             that its `topics` include this topic"
                 .to_owned()
         }
         // This arm handles `WaitsFor::Relay`. It is a wildcard because the enum is non-exhaustive.
-        _ => "waiting for a relay; if this lasts, check that a relay is running, that its \
-              `topics` include this topic and that the receiver is available"
+        _ => "waiting for a relay; if this lasts, check that a relay is running and that its \
+              `topics` include this topic"
             .to_owned(),
     }
 }
@@ -94,29 +115,6 @@ mod tests {
         ] {
             let reason = explain_wait(&waits_for, Uuid::nil(), attempts, last_error, None);
             assert!(reason.contains(expected), "{reason}");
-        }
-    }
-
-    #[test]
-    fn an_outage_is_not_reported_as_a_missing_relay() {
-        for (last_error, expected) in [
-            ("receiver unavailable: down", "receiver unavailable"),
-            (
-                "deferred: receiver unavailable: down",
-                "receiver unavailable",
-            ),
-            ("refused", "waiting for a relay"),
-        ] {
-            for subscription in [None, Some("mail")] {
-                let reason = explain_wait(
-                    &WaitsFor::Relay,
-                    Uuid::nil(),
-                    0,
-                    Some(last_error),
-                    subscription,
-                );
-                assert!(reason.starts_with(expected), "{reason}");
-            }
         }
     }
 }

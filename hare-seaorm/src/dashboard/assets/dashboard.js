@@ -182,6 +182,15 @@ setInterval(tick, 1000);
 document.addEventListener("visibilitychange", () => tick({ isForced: true }));
 showStatus();
 
+// `autocomplete="off"` keeps a browser from restoring fields by position on a reloaded page. A page
+// from the back/forward cache keeps its fields, which would then contradict its content.
+addEventListener("pageshow", ({ persisted }) => {
+    if (!persisted) return;
+    for (const form of document.querySelectorAll("form[method=get]")) form.reset();
+    for (const box of document.querySelectorAll("[data-select-all]")) box.indeterminate = false;
+    tick({ isForced: true });
+});
+
 // A refresh can add the list, so the listener is on the document.
 document.addEventListener("change", ({ target }) => {
     if (!target.matches(".selection input")) return;

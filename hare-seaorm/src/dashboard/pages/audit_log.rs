@@ -75,7 +75,7 @@ fn tiles(view: &View<'_>, recorded: &RecordedChanges, now: DateTimeUtc) -> Html 
                 div.tile {
                     span { (label) }
                     @if let Some(time) = time {
-                        strong { (relative_time(time, now)) } small { (absolute_time(time)) " UTC" }
+                        strong { (relative_time(time, now)) } small { (absolute_time(time)) }
                     } @else {
                         strong { "\u{2013}" } small {}
                     }

@@ -5,13 +5,14 @@ use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
 use super::outages::probe_button;
-use crate::admin::{ListedEvent, TopicPause, WaitsFor};
+use crate::admin::{DisableReason, Disabled, ListedEvent, TopicPause, WaitsFor};
 use crate::dashboard::format::{pluralize, relative_time, truncated};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::{Scope, View};
 use crate::dashboard::widgets::link_button;
 use crate::logs::redaction::redact;
-use crate::store::sql::conventions::last_error::{is_deferral, is_outage};
+use crate::outbox::Status;
+use crate::store::sql::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
 
 /// The facts about an undelivered event that [`explain_status`] needs.
 pub(super) struct UndeliveredEvent<'a> {
@@ -21,6 +22,48 @@ pub(super) struct UndeliveredEvent<'a> {
     /// False if the caller shows the last error itself.
     pub(super) shows_error: bool,
     pub(super) waits_for: &'a WaitsFor,
+}
+
+/// Renders an event's status as a coloured label. For a pending event, it names `waits_for`.
+pub(super) fn status_chip(
+    status: Status,
+    (attempts, last_error): (i32, Option<&str>),
+    waits_for: Option<&WaitsFor>,
+) -> Html {
+    let (class, label) = match (status, waits_for) {
+        (Status::Published, _) => ("good", "delivered"),
+        (Status::DeadLettered, _) => ("bad", "dead letter"),
+        (
+            _,
+            Some(WaitsFor::Receiver {
+                other_topic: None, ..
+            }),
+        ) => ("bad", "unavailable"),
+        (_, Some(WaitsFor::Disabled(_))) => ("warn", "disabled"),
+        (_, Some(WaitsFor::Paused(_))) => ("warn", "paused"),
+        // An event behind one that is about to be delivered needs no attention.
+        (_, Some(WaitsFor::Earlier { waits_for, .. }))
+            if !matches!(**waits_for, WaitsFor::Relay | WaitsFor::Outcome { .. }) =>
+        {
+            ("warn", "blocked")
+        }
+        _ if has_been_postponed(attempts, last_error) => ("warn", "retrying"),
+        (_, Some(WaitsFor::Time { .. })) => ("", "scheduled"),
+        (_, Some(WaitsFor::Outcome { .. })) => ("", "in flight"),
+        _ => ("", "pending"),
+    };
+    html! { span.chip.(class) { (label) } }
+}
+
+/// Renders the label of a dispatched event for which no subscription has an undelivered row.
+pub(super) fn dispatched_chip(is_delivered: bool, is_missing: bool) -> Html {
+    let (class, label) = match (is_delivered, is_missing) {
+        (true, false) => ("good", "delivered"),
+        (true, true) => ("warn", "partly delivered"),
+        (false, true) => ("warn", "not delivered"),
+        (false, false) => ("", "dispatched"),
+    };
+    html! { span.chip.(class) { (label) } }
 }
 
 /// Renders what the event is waiting for, with action buttons if the user may make changes.
@@ -40,7 +83,11 @@ pub(super) fn explain_status(
         view.action_button("Dead-letter\u{2026}", &params("dead_letter", "retrying"));
     // A retry that is already due has no backoff to skip, but can still become a dead letter.
     let is_due_retry = (attempts > 0 || is_deferred || has_outage)
-        && matches!(event.waits_for, WaitsFor::Relay | WaitsFor::Paused(_));
+        && matches!(
+            event.waits_for,
+            WaitsFor::Relay | WaitsFor::Paused(_) | WaitsFor::Receiver { .. }
+        );
+    let has_probe = matches!(event.waits_for, WaitsFor::Receiver { .. });
     let attempts_text = pluralize(attempts, "attempt", "attempts");
     html! {
         @match event.waits_for {
@@ -85,18 +132,52 @@ pub(super) fn explain_status(
             WaitsFor::Earlier { event, waits_for } => {
                 (explain_blocked(view, event, waits_for, now))
             }
-            WaitsFor::Relay if has_outage => {
-                (error)
+            WaitsFor::Receiver { error, other_topic } => {
                 p {
-                    "The receiver is unavailable. A running relay probes it, and delivers this \
-                     event once it has recovered."
+                    "The receiver "
+                    @if let Some(topic) = other_topic { "of " code { (topic) } " " }
+                    "is unavailable: " q { (redact(error)) }
+                }
+                p {
+                    "A running relay probes it, and delivers this event once it has recovered."
+                    @if other_topic.is_some() {
+                        " If this event has another receiver, it only waits for a relay."
+                    }
                 }
             }
+            WaitsFor::Disabled(disabled) => div.acts { (explain_disabled(view, *disabled, now)) },
+            WaitsFor::Subscription { is_switching_back: true } => p {
+                "The outbox is switching back to direct relays. If that was interrupted, run "
+                code { "hare-outbox subscriptions switch-back" } " again."
+            },
+            WaitsFor::Subscription { .. } => p {
+                "This subscription is changing. A relay that serves it first queues its retained, \
+                 missed or scheduled events, and then delivers this one."
+            },
             WaitsFor::Relay => p { (explain_unclaimed(view)) },
         }
-        @if is_due_retry && view.operator.is_some() {
-            div.acts { @if has_outage { (probe_button(view, None)) } (dead_letter_button) }
+        @if (is_due_retry || has_probe) && view.operator.is_some() {
+            div.acts {
+                @if has_probe { (probe_button(view, None)) }
+                @if is_due_retry { (dead_letter_button) }
+            }
         }
+    }
+}
+
+/// Renders why the selected subscription is disabled, and the button that enables it.
+pub(super) fn explain_disabled(view: &View<'_>, disabled: Disabled, now: DateTimeUtc) -> Html {
+    html! {
+        p {
+            b { "This subscription was disabled" } " " (relative_time(disabled.at, now))
+            ", because "
+            @match disabled.reason {
+                DisableReason::Gone => "its endpoint responded with status 410 (Gone)",
+                DisableReason::Failing => "all its attempts had failed for too long",
+            }
+            ". It gets no events until you enable it."
+        }
+        (view.action_button("Enable\u{2026}", &[("act", "enable")]))
     }
 }
 
@@ -148,7 +229,7 @@ fn explain_unclaimed(view: &View<'_>) -> Html {
         },
         Scope::Subscription(_) => html! {
             (DUE) " check on the " a href=(view.link([])) { "subscription's overview" }
-            " that a relay serves it and that it has started."
+            " that a relay serves it."
         },
     }
 }

@@ -6,15 +6,14 @@ use chrono::Utc;
 use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
-use super::delivery_status::{UndeliveredEvent, explain_status};
+use super::delivery_status::{UndeliveredEvent, dispatched_chip, explain_status, status_chip};
 use super::event_cancellation;
-use super::events::{dispatched_chip, event_row, status_chip};
+use super::events::event_row;
 use super::filters::{HEADER, TRANSACTION, header_filter};
-use super::{event_cause, event_resend, event_subscriptions};
-use crate::admin::{ShownEvent, WaitsFor};
-use crate::dashboard::format::{
-    absolute_time, format_latency, pluralize, preview, relative_time, truncated,
-};
+use super::{event_cause, event_resend, event_subscriptions, event_timeline};
+use crate::admin::search::MAX_EXPLAINED_QUEUES;
+use crate::admin::{ShownEvent, Stage, WaitsFor};
+use crate::dashboard::format::{pluralize, preview, truncated};
 use crate::dashboard::json::{display_value, pretty_print};
 use crate::dashboard::payload::{CapturedChange, FieldDiff};
 use crate::dashboard::view::{Reply, Tab, View};
@@ -22,17 +21,12 @@ use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
 use crate::event::transaction;
 use crate::json::OrderedObject;
-use crate::logs::redaction::redact;
 use crate::outbox::{self, Status};
+use crate::store::inspect::operations::Listing;
 use crate::store::inspect::search::{Cursor, SearchFilter};
-use crate::store::sql::conventions::dispatched::is_dispatched;
-use crate::store::sql::conventions::last_error::{has_been_postponed, is_deferral, is_outage};
 
 /// The maximum number of events listed for the event's ordering key.
 const MAX_SAME_KEY_EVENTS: usize = 25;
-
-/// The maximum number of failed attempts in the timeline. The latest ones are shown.
-const MAX_ATTEMPTS_SHOWN: usize = 50;
 
 /// The maximum number of rows in a table of fields or headers.
 const MAX_FIELDS_SHOWN: usize = 200;
@@ -46,7 +40,7 @@ const TRANSACTION_MARGIN: i64 = 1_000;
 
 /// Renders the event whose id is in the `event` parameter, or a `404 Not Found` page.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
-    let Some(shown) = view.requested_event().await? else {
+    let Some(mut shown) = view.requested_event().await? else {
         let text = match view.subscription() {
             Some(_) => {
                 "This subscription has no event with this id. The event may not have been dispatched \
@@ -56,41 +50,42 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         };
         return Ok(view.error_page(StatusCode::NOT_FOUND, "Event not found", text));
     };
+    let obstacles = view.admin.obstacles().await?;
+    (view
+        .admin
+        .explain(&mut shown, &obstacles, MAX_EXPLAINED_QUEUES))
+    .await?;
     let event = &shown.event;
     let now = Utc::now();
-    let same_key_events = same_key_section(view, event, now).await?;
+    let (same_key_events, is_key_undelivered) = same_key_section(view, event, now).await?;
     let cause = event_cause::section(view, event).await;
     let transaction = transaction_section(view, event).await?;
     let schedule = event_cancellation::section(view, &shown).await?;
-    let subscriptions = if view.covers_subscriptions() {
-        view.admin.store()?.subscriptions().await?
-    } else {
-        SubscriptionSet::default()
+    let statuses = subscription_statuses(view, &shown, &obstacles.subscriptions, now).await?;
+    let resends = match view.subscription() {
+        Some(_) => {
+            view.admin
+                .store()?
+                .operations(Listing::ResendsOf(event.id))
+                .await?
+        }
+        None => Vec::new(),
     };
-    let statuses = subscription_statuses(view, &shown, &subscriptions, now).await?;
     let is_awaited = (shown.subscriptions.iter()).any(|state| state.status != Status::Published);
-    let is_undelivered = shown.waits_for.is_some() || is_awaited;
+    let is_undelivered = shown.waits_for.is_some() || is_awaited || is_key_undelivered;
     let body = html! {
-        // `data-live` makes the page refresh itself. Set it only for an undelivered event, whose
-        // status can still change.
+        // `data-live` makes the page refresh itself, for as long as a status on it can change.
         div id="event" data-live[is_undelivered] {
-            div.title {
-                h1 { (event.topic) }
-                @if is_dispatched(event.leased_by.as_deref()) {
-                    (dispatched_chip())
-                } @else {
-                    (status_chip(view, shown.status, is_retrying(&shown)))
-                }
-            }
+            div.title { h1 { (event.topic) } (heading_chip(&shown)) }
             (status_section(view, "Delivery status", &shown, now))
             @for status in statuses { (status) }
             (schedule)
             (event_resend::button(view, &shown))
-            (event_subscriptions::section(view, &shown, &subscriptions, now))
+            (event_subscriptions::section(view, &shown, now))
             div.sides {
                 div { (payload_section(event)) }
                 div {
-                    (timeline_section(&shown, now))
+                    (event_timeline::section(&shown, &resends, now))
                     (cause)
                     (transaction)
                     (metadata_sections(view, event))
@@ -102,15 +97,32 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     Ok(view.page(Tab::None, &event.topic, body))
 }
 
+/// Renders the event's status. A dispatched event has that of its most urgent subscription.
+fn heading_chip(shown: &ShownEvent) -> Html {
+    let failures = (shown.event.attempts, shown.event.last_error.as_deref());
+    match shown.stage {
+        Stage::Recorded => return html! { span.chip { "recorded" } },
+        Stage::Dispatched => {}
+        _ => return status_chip(shown.status, failures, shown.waits_for.as_ref()),
+    }
+    let mut states = event_subscriptions::by_urgency(shown);
+    states.retain(|state| !event_subscriptions::is_held_by_subscription(state));
+    let is_missing = states.len() < shown.subscriptions.len() + shown.missing_from.len();
+    match states.first() {
+        Some(state) if state.status != Status::Published => event_subscriptions::chip(state),
+        first => dispatched_chip(first.is_some(), is_missing),
+    }
+}
+
 /// Renders the latest events with the same ordering key as `event`, and highlights `event` among
-/// them. Renders nothing if it has no ordering key.
+/// them. Renders nothing if it has no ordering key. Also returns whether any is undelivered.
 async fn same_key_section(
     view: &View<'_>,
     event: &outbox::Model,
     now: DateTimeUtc,
-) -> Result<Html, Error> {
+) -> Result<(Html, bool), Error> {
     let Some(key) = &event.ordering_key else {
-        return Ok(Html::default());
+        return Ok(Default::default());
     };
     let mut filter = SearchFilter {
         ordering_key: Some(key.clone()),
@@ -125,7 +137,7 @@ async fn same_key_section(
         page = view.admin.search(&filter, MAX_SAME_KEY_EVENTS).await?;
     }
     let key_link = view.events_link([("key", key.as_str())]);
-    Ok(html! {
+    let section = html! {
         section {
             h2 { "Events with ordering key " a href=(key_link) { code { (key) } } }
             div.events.of-key {
@@ -137,7 +149,12 @@ async fn same_key_section(
                 p { a href=(key_link) { "View all events with this ordering key" } }
             }
         }
-    })
+    };
+    let is_undelivered = page
+        .events
+        .iter()
+        .any(|hit| hit.event.status != Status::Published);
+    Ok((section, is_undelivered && !view.admin.is_audit_log()))
 }
 
 /// Renders a link to the events of the same transaction, if the event has a transaction id.
@@ -168,7 +185,7 @@ async fn subscription_statuses(
     now: DateTimeUtc,
 ) -> Result<Vec<Html>, Error> {
     let mut states = event_subscriptions::by_urgency(shown);
-    states.retain(|state| state.status != Status::Published);
+    states.retain(|state| state.waits_for.is_some());
     states.truncate(MAX_EXPLAINED_SUBSCRIPTIONS);
     let mut sections = Vec::new();
     for state in states {
@@ -176,10 +193,16 @@ async fn subscription_statuses(
             continue;
         };
         let view = view.in_subscription(stored.reference());
-        if let Some(shown) = view.admin.show_in_queue(shown.event.id).await? {
-            let heading = format!("Delivery status in {}", stored.name);
-            sections.push(status_section(&view, &heading, &shown, now));
+        // Only a dead letter needs more of its row than the state has.
+        let mut row = match state.status {
+            Status::DeadLettered => view.admin.show_in_queue(shown.event.id).await?,
+            _ => None,
         }
+        .unwrap_or_else(|| shown.clone());
+        (row.event.attempts, row.event.last_error) = (state.attempts, state.last_error.clone());
+        row.waits_for.clone_from(&state.waits_for);
+        let heading = format!("Delivery status in {}", stored.name);
+        sections.push(status_section(&view, &heading, &row, now));
     }
     Ok(sections)
 }
@@ -197,8 +220,12 @@ fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateT
         shows_error: true,
         waits_for,
     };
+    let is_stuck = matches!(
+        waits_for,
+        WaitsFor::Decision | WaitsFor::Earlier { .. } | WaitsFor::Receiver { .. }
+    );
     html! {
-        section.why.bad[matches!(waits_for, WaitsFor::Decision | WaitsFor::Earlier { .. })] {
+        section.why.bad[is_stuck] {
             h2 { (heading) }
             @if shown.status == Status::DeadLettered && shown.event.releases_key {
                 p {
@@ -209,148 +236,6 @@ fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateT
             (explain_status(view, &event, now))
         }
     }
-}
-
-/// An entry in an event's timeline.
-struct TimelineStep {
-    /// The CSS class: `good`, `bad`, `next` for a step that has not finished yet, or empty.
-    class: &'static str,
-    label: String,
-    time: Option<DateTimeUtc>,
-    detail: Option<Html>,
-}
-
-impl TimelineStep {
-    fn new(class: &'static str, label: impl Into<String>, time: Option<DateTimeUtc>) -> Self {
-        Self {
-            class,
-            label: label.into(),
-            time,
-            detail: None,
-        }
-    }
-
-    fn with_note(mut self, text: &str) -> Self {
-        self.detail = Some(html! { p.soft { (text) } });
-        self
-    }
-
-    /// Shows `error`, if any, below the step, with credentials redacted.
-    fn with_error(mut self, error: Option<&str>) -> Self {
-        self.detail = error.map(|error| html! { p.error { (redact(error)) } });
-        self
-    }
-}
-
-/// Renders the event's timeline: when it was written, its failed attempts, and its outcome or what
-/// it is waiting for.
-fn timeline_section(shown: &ShownEvent, now: DateTimeUtc) -> Html {
-    let event = &shown.event;
-    let mut steps = vec![TimelineStep::new("", "Written", Some(event.created_at))];
-    steps.extend(failure_steps(shown));
-    if let Some(published_at) = event.published_at {
-        let note = format_latency(event.created_at, published_at) + " after it was written";
-        let step = if is_dispatched(event.leased_by.as_deref()) {
-            TimelineStep::new("", "Dispatched", Some(published_at))
-        } else {
-            TimelineStep::new("good", "Delivered", Some(published_at))
-        };
-        steps.push(step.with_note(&note));
-    }
-    if let Some(dead_lettered_at) = event.dead_lettered_at {
-        let note = match &event.ordering_key {
-            None => "",
-            Some(_) if event.releases_key => "Does not block its ordering key",
-            Some(_) => "Blocks its ordering key",
-        };
-        let step = TimelineStep::new("bad", "Became a dead letter", Some(dead_lettered_at));
-        steps.push(step.with_note(note));
-    }
-    steps.extend(next_step(shown));
-    html! {
-        section {
-            h2 { "Timeline" }
-            ol.way {
-                @for step in steps {
-                    li.(step.class) {
-                        b { (step.label) } " "
-                        @if let Some(time) = step.time {
-                            (absolute_time(time)) " " span.soft { (relative_time(time, now)) }
-                        }
-                        (step.detail.unwrap_or_default())
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// Returns the timeline steps for the event's latest failed attempts, oldest first.
-fn failure_steps(shown: &ShownEvent) -> Vec<TimelineStep> {
-    let mut steps = Vec::new();
-    let failures = &shown.failed_attempts;
-    let omitted = failures.len().saturating_sub(MAX_ATTEMPTS_SHOWN);
-    if omitted > 0 {
-        let attempts = pluralize(omitted as u64, "earlier attempt", "earlier attempts");
-        let hint = "Run `hare-outbox show` with this event's id to list every attempt.";
-        steps.push(TimelineStep::new("bad", format!("{attempts} not shown"), None).with_note(hint));
-    }
-
-    let mut previous_error = None;
-    for attempt in &failures[omitted..] {
-        let label = format!("Attempt {} failed", attempt.number);
-        let error = Some(attempt.error.as_str());
-        // Consecutive attempts with the same error show it only once.
-        let new_error = if error == previous_error { None } else { error };
-        steps.push(TimelineStep::new("bad", label, Some(attempt.failed_at)).with_error(new_error));
-        previous_error = error;
-    }
-
-    // If the event's last error is not listed above, add a summary step from the event's own
-    // `attempts` and `last_error`. `failed_attempts` comes from a separate table, which may be
-    // missing or may have been cleaned up.
-    let event = &shown.event;
-    let last_error = event.last_error.as_deref();
-    let has_failed = event.attempts > 0 || last_error.is_some();
-    let is_last_error_listed = previous_error.is_some() && previous_error == last_error;
-    if has_failed && !is_last_error_listed {
-        let label = match event.attempts {
-            0 if has_outage(shown) => "Receiver unavailable".to_owned(),
-            0 if is_deferral(last_error) => "Deferred".to_owned(),
-            0 => "Failed previously".to_owned(),
-            1 => "Failed once".to_owned(),
-            times => format!("Failed {times} times"),
-        };
-        steps.push(TimelineStep::new("bad", label, None).with_error(last_error));
-    }
-    steps
-}
-
-/// Returns the timeline step that the event is waiting for, or `None` if the event is delivered,
-/// dead-lettered or in an audit log table.
-fn next_step(shown: &ShownEvent) -> Option<TimelineStep> {
-    let step = |label: &str, time: Option<DateTimeUtc>| TimelineStep::new("next", label, time);
-    Some(match shown.waits_for.as_ref()? {
-        WaitsFor::Time { due_at } if is_retrying(shown) => step("Next retry", Some(*due_at)),
-        WaitsFor::Time { due_at } => step("Scheduled", Some(*due_at)),
-        WaitsFor::Outcome { relay, lease_until } => {
-            step("In flight, lease expires", Some(*lease_until))
-                .with_note(&format!("Claimed by relay {relay}"))
-        }
-        WaitsFor::Earlier { .. } => step("Blocked by an earlier event", None),
-        WaitsFor::Paused(_) => step("Topic paused", None),
-        WaitsFor::Relay if has_outage(shown) => step("Waiting for the receiver", None),
-        WaitsFor::Relay => step("Waiting for a relay", None),
-        WaitsFor::Decision => return None,
-    })
-}
-
-fn has_outage(shown: &ShownEvent) -> bool {
-    is_outage(shown.event.last_error.as_deref())
-}
-
-fn is_retrying(shown: &ShownEvent) -> bool {
-    has_been_postponed(shown.event.attempts, shown.event.last_error.as_deref())
 }
 
 /// Renders a note if a table of `total` fields or headers is truncated.

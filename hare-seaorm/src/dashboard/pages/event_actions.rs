@@ -1,14 +1,14 @@
 //! Retrying, dead-lettering and deleting failed events: the confirmation page and the actions.
 //!
 //! [`event_selection`](super::event_selection) finds the events. Those that match a filter can
-//! change while the confirmation page is open, so its form records their count and a checksum.
+//! change while the confirmation page is open, so its form names each of them.
 
 use axum::http::StatusCode;
 use itertools::Itertools;
 use maud::{Html, html};
 
-use super::event_selection::{EventSelection, Mode, ROW, SELECT, SELECT_ROWS, row_value};
-use super::filters::{EXACT_TOPIC, HEADER, TRANSACTION, filter_params};
+use super::event_selection::{EventSelection, ROW, SELECT, SELECT_ROWS, row_value};
+use super::filters::{HEADER, describe_filters, filter_params};
 use super::{cancel_button, events};
 use crate::admin::bulk_actions::{
     BulkAction, BulkOutcome, MAX_EVENTS_PER_ACTION, QueueSelection, by_queue,
@@ -20,12 +20,21 @@ use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, View};
 use crate::error::Error;
 use crate::outbox;
-use crate::store::inspect::search::State;
+use crate::store::inspect::search::{QueuedEvent, State};
 use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
-use crate::text::join_first;
+use crate::text::{join_first, truncate};
 
-/// The maximum number of subscriptions or events that an entry of the audit log names.
-const MAX_RECORDED_NAMES: usize = 10;
+/// The maximum number of subscriptions or topics that a summary names.
+const MAX_NAMES: usize = 10;
+
+/// The maximum number of events that a confirmation lists.
+const MAX_LISTED_EVENTS: usize = 100;
+
+/// The maximum number of events that an entry of the audit log lists: one page of the list.
+const MAX_RECORDED_EVENTS: usize = 50;
+
+/// The maximum length of an entry of the audit log. `TEXT` has 64 KiB on MariaDB and MySQL.
+const MAX_RECORDED_CHARS: usize = 16_000;
 
 /// The maximum number of blocked events that are counted for the warning before a deletion.
 const MAX_BLOCKED_EVENTS: usize = 100;
@@ -38,11 +47,11 @@ async fn single_event(
     view: &View<'_>,
     selection: &EventSelection,
 ) -> Result<Option<outbox::Model>, Error> {
-    let [event] = &selection.events[..] else {
+    let [only] = &selection.events[..] else {
         return Ok(None);
     };
-    let queue = view.admin.for_queue(event.subscription.as_ref());
-    let shown = queue.show_in_queue(event.id).await?;
+    let queue = view.admin.for_queue(only.subscription.as_ref());
+    let shown = queue.show_in_queue(only.event.id).await?;
     Ok(shown.map(|shown| shown.event))
 }
 
@@ -68,30 +77,20 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
         return events::page(&view.with_problem(StatusCode::BAD_REQUEST, problem)).await;
     }
     let selection = EventSelection::load(view).await?;
-    confirmation_page(view, &selection, None).await
+    confirmation_page(view, &selection).await
 }
 
-/// Applies the action to the selected events. If the selection fails
-/// [`EventSelection::is_confirmed`], changes nothing and shows the confirmation page again.
+/// Applies the action to the events that the form names. If it has only filters, changes nothing
+/// and shows the confirmation page.
 ///
 /// `action_name` is the form's `act` parameter: `retry`, `dead_letter` or `delete`.
 pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Outcome, Error> {
     let selection = EventSelection::load(view).await?;
-    if !selection.is_confirmed(view) {
-        let note = "The matching events have changed, so no changes were made. Confirm again.";
-        let page = confirmation_page(view, &selection, Some(note)).await?;
-        return Ok(Outcome::Refused(page));
+    if !selection.is_named {
+        return Ok(Outcome::Refused(confirmation_page(view, &selection).await?));
     }
     let queues = by_queue(&selection.events);
-    let mut description = match single_event(view, &selection).await? {
-        Some(event) => describe_event(&event),
-        None if selection.mode == Mode::Rows => describe_rows(&selection),
-        None => describe_filters(view),
-    };
-    if queues.len() > 1 {
-        let counts = join_first(queues.iter().map(describe_queue), MAX_RECORDED_NAMES);
-        description = format!("{SEVERAL_QUEUES_PREFIX}{counts}. {description}");
-    }
+    let description = describe(view, &selection.events, &queues);
     let outcome = view
         .admin
         .apply_bulk_action(selection.action, selection.state, queues, description)
@@ -102,20 +101,11 @@ pub(super) async fn perform(view: &View<'_>, action_name: &str) -> Result<Outcom
     }))
 }
 
-/// Renders the confirmation page for `selection`, with `note` below the heading. Returns a
-/// `404 Not Found` page if the selection is empty.
-async fn confirmation_page(
-    view: &View<'_>,
-    selection: &EventSelection,
-    note: Option<&str>,
-) -> Result<Reply, Error> {
+/// Renders the confirmation page for `selection`, or a `404 Not Found` page if that is empty.
+async fn confirmation_page(view: &View<'_>, selection: &EventSelection) -> Result<Reply, Error> {
     if selection.events.is_empty() {
-        let text = if view.covers_subscriptions() && selection.mode == Mode::MatchingInQueue {
-            "No failed events match among the undispatched ones. To include the subscriptions, use \
-             the buttons on the Events page."
-        } else {
-            "No failed events match. They may have been retried, delivered or deleted in the meantime."
-        };
+        let text = "No failed events match. They may have been retried, delivered or deleted in \
+                    the meantime.";
         return Ok(view.error_page(StatusCode::NOT_FOUND, "No matching events", text));
     }
     let count = selection.events.len() as u64;
@@ -152,11 +142,10 @@ async fn confirmation_page(
         BulkAction::Retry | BulkAction::DeadLetter => 0,
     };
     let body = html! {
-        @if let Some(note) = note { p.done { (note) } }
+        @for filter in describe_filters(view, &[]) { p.soft { (filter) } }
         @match &event {
             Some(event) => (event_summary(event)),
-            None if selection.mode == Mode::Rows => p { "This applies to the selected rows." },
-            None => (filter_summary(view)),
+            None => (event_list(&selection.events)),
         }
         @if selection.is_truncated {
             p {
@@ -178,16 +167,17 @@ async fn confirmation_page(
 
 /// Renders the hidden inputs of a form that applies `action` to `selection`.
 fn confirmed_fields(view: &View<'_>, selection: &EventSelection, action: &str) -> Html {
-    let events = &selection.events;
-    let confirmed = if selection.mode == Mode::Rows {
-        Vec::from_iter((events.iter()).map(|it| (ROW, row_value(it.id, it.subscription.as_ref()))))
-    } else {
-        let number = events.len().to_string();
-        vec![("number", number), ("mark", selection.checksum())]
+    let events = selection.events.iter();
+    let rows = events
+        .map(|it| row_value(it.event.id, it.subscription.as_ref()))
+        .join(" ");
+    let named = match view.params.get("event") {
+        Some(id) => [("event", id), (ROW, "")],
+        None => [(SELECT, SELECT_ROWS), (ROW, &rows)],
     };
-    let mut fields = Vec::from_iter(selection_params(view).chain([("act", action)]));
-    fields.extend(confirmed.iter().map(|(name, value)| (*name, &**value)));
-    view.hidden_fields(&fields)
+    view.hidden_fields(&Vec::from_iter(
+        filter_params(view).chain([("act", action)]).chain(named),
+    ))
 }
 
 /// Renders which subscriptions the action affects, if the outbox has any.
@@ -211,18 +201,11 @@ fn describe_queue(queue: &QueueSelection) -> String {
     format!("{name} ({})", format_number(queue.ids.len() as u64))
 }
 
-/// Describes the selected rows for the audit log.
-fn describe_rows(selection: &EventSelection) -> String {
-    let ids = selection.events.iter().map(|event| event.id.to_string());
-    format!("Events: {}", join_first(ids.unique(), MAX_RECORDED_NAMES))
-}
-
-/// Renders the one selected event for the confirmation page.
-fn event_summary(event: &outbox::Model) -> Html {
+/// Renders the one event that a confirmation is about.
+pub(super) fn event_summary(event: &outbox::Model) -> Html {
     html! {
         div {
-            b { (event.topic) } " "
-            span.soft { (event.ordering_key.as_deref().unwrap_or_default()) }
+            b { (event.topic) } " " code { (event.ordering_key.as_deref().unwrap_or_default()) }
             br;
             (payload_summary(Some(event.payload.as_str())))
             br;
@@ -231,17 +214,45 @@ fn event_summary(event: &outbox::Model) -> Html {
     }
 }
 
-/// Renders the request's filters for the confirmation page, or a note that there are none.
-fn filter_summary(view: &View<'_>) -> Html {
-    let labelled = |(name, value)| Some((param_label(name)?, quote_if_needed(value)));
-    let filters = Vec::from_iter(selection_params(view).filter_map(labelled));
+/// Renders the topic, the ordering key and the error of the first `events`, and the topics of all.
+fn event_list(events: &[QueuedEvent]) -> Html {
     html! {
-        @if filters.is_empty() {
-            p { "No filter is set, so this applies to all topics." }
-        } @else {
-            dl { @for (label, value) in filters { dt { (label) } dd { code { (value) } } } }
+        ul.changed tabindex="0" aria-label="Affected events" {
+            @for QueuedEvent { event, subscription } in events.iter().take(MAX_LISTED_EVENTS) {
+                li {
+                    b { (event.topic) } " "
+                    code { (event.ordering_key.as_deref().unwrap_or_default()) }
+                    @if let Some(it) = subscription { span.soft { " in " (it.name) } }
+                    span.error { (error_preview(event.last_error.as_deref().unwrap_or_default())) }
+                }
+            }
+        }
+        @if events.len() > MAX_LISTED_EVENTS {
+            p { "Showing the first " (MAX_LISTED_EVENTS) ". Topics: " (count_topics(events)) "." }
         }
     }
+}
+
+/// Names the topics of `events` with their numbers, as in `mail.sent (7), order.paid (1)`.
+fn count_topics(events: &[QueuedEvent]) -> String {
+    let topics = events
+        .iter()
+        .map(|it| &it.event.topic)
+        .sorted()
+        .dedup_with_count();
+    let describe = |(count, topic): (usize, &String)| {
+        format!(
+            "{} ({})",
+            quote_if_needed(topic),
+            format_number(count as u64)
+        )
+    };
+    join_first(
+        topics
+            .sorted_by_key(|it| std::cmp::Reverse(it.0))
+            .map(describe),
+        MAX_NAMES,
+    )
 }
 
 /// Renders a warning that the dead letters to be deleted block other events, with a button to retry
@@ -270,51 +281,38 @@ fn blocked_events_warning(view: &View<'_>, selection: &EventSelection, blocked: 
     }
 }
 
-/// Returns the request's parameters that select events: the filters, `event` and `select`.
-fn selection_params<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let with_value = |name| Some((name, view.params.get(name)?));
-    filter_params(view).chain(["event", SELECT].into_iter().filter_map(with_value))
-}
-
-/// Returns the display name of a parameter from [`selection_params`], or `None` if it is not
-/// listed.
-fn param_label(name: &str) -> Option<&str> {
-    Some(match name {
-        "q" => "Search",
-        "key" => "Ordering key",
-        "topic" => "Topic",
-        EXACT_TOPIC => "Exact topic",
-        "event" => "Event",
-        TRANSACTION => "Transaction",
-        HEADER => "Header",
-        "body" => "Payload or headers",
-        _ => return None,
-    })
-}
-
-/// Describes an event for the audit log. The topic and ordering key are included because the log
-/// entry remains after the event is deleted, when the id can no longer be looked up.
-fn describe_event(event: &outbox::Model) -> String {
-    let key = (event.ordering_key.as_ref()).map(|key| format!(", ordering key {key}"));
-    let (id, topic, key) = (event.id, &event.topic, key.unwrap_or_default());
-    format!("{SINGLE_EVENT_PREFIX}{id} (topic {topic}{key})")
-}
-
-/// Describes the request's filters for the audit log.
-fn describe_filters(view: &View<'_>) -> String {
-    let describe = |(name, value)| {
-        // Do not record the text of a payload or header search. It reveals part of the selected
-        // events, and that data must not be stored outside them.
-        let value = match name {
-            "body" | HEADER => "(not recorded)".to_owned(),
-            _ => quote_if_needed(value),
-        };
-        Some(format!("{}: {value}", param_label(name)?))
+/// Describes `events` for the audit log: a summary, and a line for each. The entry outlasts the
+/// events, so it has their topics and ordering keys. Payloads and errors can have personal data.
+fn describe(view: &View<'_>, events: &[QueuedEvent], queues: &[QueueSelection]) -> String {
+    let identify = |QueuedEvent { event, .. }: &QueuedEvent| {
+        let key = event.ordering_key.as_deref().map(quote_if_needed);
+        let key = key.map_or_default(|key| format!(", ordering key {key}"));
+        format!(
+            "{} (topic {}{key})",
+            event.id,
+            quote_if_needed(&event.topic)
+        )
     };
-    let filters = Vec::from_iter(selection_params(view).filter_map(describe));
-    if filters.is_empty() {
-        "All topics".to_owned()
-    } else {
-        filters.join(", ")
+    if let [only] = events {
+        return format!("{SINGLE_EVENT_PREFIX}{}", identify(only));
     }
+    // The text of a search reveals part of the selected events or their errors.
+    let filters = describe_filters(view, &["q", "body", HEADER]);
+    let subscriptions = (queues.len() > 1).then(|| {
+        let counts = join_first(queues.iter().map(describe_queue), MAX_NAMES);
+        format!("{SEVERAL_QUEUES_PREFIX}{counts}")
+    });
+    let topics = format!("Selected: {}", count_topics(events));
+    let summary = subscriptions
+        .into_iter()
+        .chain([topics])
+        .chain(filters)
+        .join(". ");
+    let mut lines = events.iter().map(identify).unique();
+    let listed = lines.by_ref().take(MAX_RECORDED_EVENTS).join("\n");
+    let rest = match lines.count() {
+        0 => String::new(),
+        others => format!("\nand {} more", format_number(others as u64)),
+    };
+    truncate(&format!("{summary}\n{listed}{rest}"), MAX_RECORDED_CHARS)
 }

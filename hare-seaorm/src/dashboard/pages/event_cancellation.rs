@@ -3,8 +3,9 @@
 use axum::http::StatusCode;
 use maud::{Html, html};
 
+use super::event_actions::event_summary;
+use super::return_link;
 use crate::admin::ShownEvent;
-use crate::dashboard::payload::payload_summary;
 use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, View};
 use crate::dashboard::widgets::link_button;
@@ -63,11 +64,8 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     };
     let id = event.id.to_string();
     let body = html! {
-        div {
-            b { (event.topic) } " " span.soft { (key) }
-            br;
-            (payload_summary(Some(event.payload.as_str())))
-        }
+        (event_summary(&event))
+        p { "Its schedule key is " code { (key) } "." }
         p {
             "This cannot be undone. The event is deleted, also from every subscription, and is \
              never delivered."
@@ -75,7 +73,7 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
         form method="post" {
             (view.hidden_fields(&[("act", "cancel"), ("event", &id)]))
             button.danger { "Cancel event" }
-            (link_button("Keep event", &view.link([("event", id.as_str())])))
+            (link_button("Keep event", &return_link(view, "")))
         }
     };
     let heading = "Cancel this scheduled event?";

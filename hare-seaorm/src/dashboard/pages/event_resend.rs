@@ -5,8 +5,8 @@ use maud::{Html, html};
 use uuid::Uuid;
 
 use super::confirmation_form;
+use super::event_actions::event_summary;
 use crate::admin::{Resend, ShownEvent};
-use crate::dashboard::payload::payload_summary;
 use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, View};
 use crate::error::Error;
@@ -36,7 +36,7 @@ pub(super) async fn confirm(view: &View<'_>) -> Result<Reply, Error> {
     let id = event.id.to_string();
     let has_later = view.admin.store()?.has_later_events(&event).await?;
     let body = html! {
-        div { b { (event.topic) } br; (payload_summary(Some(event.payload.as_str()))) }
+        (event_summary(&event))
         p {
             "A relay sends it again, with the same id. A " code { "once" }
             " handler skips it if it has processed it, and needs "

@@ -1,20 +1,15 @@
 //! The section of an event's page that shows its state in each subscription.
 
-use std::collections::HashSet;
-
 use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 
-use super::events::status_chip;
+use super::delivery_status::status_chip;
 use super::pagination::paginate;
-use crate::admin::search::expected_subscriptions;
-use crate::admin::{EventInSubscription, ShownEvent};
+use crate::admin::{EventInSubscription, ShownEvent, WaitsFor};
 use crate::dashboard::format::{error_preview, format_number, pluralize, relative_time};
 use crate::dashboard::view::View;
-use crate::event::subscription::SubscriptionSet;
 use crate::outbox::Status;
 use crate::store::sql::conventions::dispatched::is_dispatched;
-use crate::store::sql::conventions::last_error::has_been_postponed;
 
 /// A row of the table.
 enum Row<'a> {
@@ -26,12 +21,7 @@ enum Row<'a> {
 /// Renders the event's subscriptions, most urgent first, if it has been dispatched.
 ///
 /// A subscription's page links to the list instead, so that all its states and buttons are its own.
-pub(super) fn section(
-    view: &View<'_>,
-    shown: &ShownEvent,
-    subscriptions: &SubscriptionSet,
-    now: DateTimeUtc,
-) -> Html {
+pub(super) fn section(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Html {
     let id = shown.event.id.to_string();
     let params = [("event", id.as_str())];
     if view.subscription().is_some() {
@@ -43,7 +33,7 @@ pub(super) fn section(
     let undelivered = states.partition_point(|state| state.status != Status::Published);
     let delivered = states.split_off(undelivered);
     let mut rows = Vec::from_iter(states.into_iter().map(Row::Queued));
-    rows.extend(missing(shown, subscriptions).into_iter().map(Row::Missing));
+    rows.extend(shown.missing_from.iter().map(|name| Row::Missing(name)));
     rows.extend(delivered.iter().copied().map(Row::Queued));
     if rows.is_empty() && !is_dispatched(shown.event.leased_by.as_deref()) {
         return Html::default();
@@ -77,35 +67,24 @@ pub(super) fn section(
     }
 }
 
-/// Returns the names of the subscriptions that should have the event, but do not.
-fn missing<'s>(shown: &ShownEvent, subscriptions: &'s SubscriptionSet) -> Vec<&'s str> {
-    let event = &shown.event;
-    let dispatched_at = event.published_at;
-    let Some(time) = dispatched_at.filter(|_| is_dispatched(event.leased_by.as_deref())) else {
-        return Vec::new();
-    };
-    let states = shown.subscriptions.iter();
-    let queued: HashSet<&str> = states.map(|state| &*state.subscription).collect();
-    let headers = event.headers.as_str();
-    let expected = expected_subscriptions(subscriptions, event.id, &event.topic, headers, time);
-    let names = expected.into_iter().map(|stored| &*stored.name);
-    names.filter(|name| !queued.contains(name)).collect()
-}
-
-fn is_retrying(state: &EventInSubscription) -> bool {
-    has_been_postponed(state.attempts, state.last_error.as_deref())
-}
-
 /// Returns the event's states in its subscriptions: dead letters first, and deliveries last.
 pub(super) fn by_urgency(shown: &ShownEvent) -> Vec<&EventInSubscription> {
     let mut states = Vec::from_iter(&shown.subscriptions);
-    states.sort_by_key(|state| match state.status {
-        Status::DeadLettered => 0,
-        Status::Pending if is_retrying(state) => 1,
-        Status::Pending => 2,
-        Status::Published => 3,
-    });
+    states.sort_by_key(|state| state.urgency());
     states
+}
+
+/// Returns whether the subscription delivers no event at all.
+pub(super) fn is_held_by_subscription(state: &EventInSubscription) -> bool {
+    matches!(
+        state.waits_for,
+        Some(WaitsFor::Disabled(_) | WaitsFor::Subscription { .. })
+    )
+}
+
+pub(super) fn chip(state: &EventInSubscription) -> Html {
+    let failures = (state.attempts, state.last_error.as_deref());
+    status_chip(state.status, failures, state.waits_for.as_ref())
 }
 
 /// Renders the state of the event `id` in one subscription, with a link to its page there.
@@ -113,8 +92,10 @@ fn cells(view: &View<'_>, id: &str, row: &Row<'_>, now: DateTimeUtc) -> Html {
     match row {
         Row::Queued(state) => html! {
             @let name = &state.subscription;
+            // Such a subscription may have no row for the event, and so no page.
+            @let id = if is_held_by_subscription(state) { "" } else { id };
             td.name { a href=(view.subscription_link(name, [("event", id)])) { (name) } }
-            td { (status_chip(view, state.status, is_retrying(state))) }
+            td { (chip(state)) }
             td.number data-label="Failed attempts" { (state.attempts) }
             td {
                 @if let Some(published_at) = state.published_at {

@@ -5,7 +5,8 @@ use maud::{Html, html};
 use sea_orm::prelude::DateTimeUtc;
 use uuid::Uuid;
 
-use super::event_selection::{ROW, SELECT, SELECT_ALL, SELECT_ROWS, row_value};
+use super::delivery_status::{dispatched_chip, status_chip};
+use super::event_selection::{ROW, SELECT, SELECT_ROWS, row_value};
 use super::filters::{
     EXACT_TOPIC, HEADER, STATE_CHOICES, TRANSACTION, filter_params, filter_params_except,
     parse_filter,
@@ -15,13 +16,13 @@ use crate::dashboard::format::{compact_time, error_preview, format_number, previ
 use crate::dashboard::json::display_value;
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::payload::payload_summary;
-use crate::dashboard::view::{Reply, Tab, View};
+use crate::dashboard::view::{BACK, Reply, Tab, View};
 use crate::dashboard::widgets::{TextInput, nav_link};
 use crate::error::Error;
 use crate::json::OrderedObject;
 use crate::outbox::Status;
 use crate::store::inspect::search::{Cursor, SearchFilter, SearchHit, State};
-use crate::store::sql::conventions::last_error::has_been_postponed;
+use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 
 /// The number of events on a page.
 const PAGE_SIZE: usize = 50;
@@ -42,7 +43,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         Ok(filter) => filter,
         Err(error) => {
             let invalid = view.with_invalid(&error);
-            return Ok(invalid.page(Tab::Events, "Events", filter_forms(view)));
+            return Ok(invalid.page(Tab::Events, "Events", filter_forms(view, &|_| None)));
         }
     };
     let text = view.params.get("q").unwrap_or_default();
@@ -57,8 +58,18 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     });
     let is_first_page = filter.after.is_none();
     let results = admin.search(&filter, PAGE_SIZE).await?;
+    // The counts are by topic, so they do not apply to other filters.
+    let is_counted = |(name, _)| matches!(name, "state" | "topic" | EXACT_TOPIC);
+    let counts = match !admin.is_audit_log() && filter_params(view).all(is_counted) {
+        true => Some(
+            view.outbox
+                .counts(admin, view.covers_subscriptions())
+                .await?,
+        ),
+        false => None,
+    };
     let body = html! {
-        (filter_forms(view))
+        (filter_forms(view, &|state| count_label(counts.as_ref()?, &filter, state)))
         @if filter.transaction_id.is_some() && !is_first_page {
             p.soft.note {
                 "Much newer events are not covered by this page. "
@@ -92,9 +103,11 @@ fn event_list(view: &View<'_>, filter: &SearchFilter, hits: &[SearchHit]) -> Htm
     let Some(actions) = actions else {
         return rows;
     };
-    let fields: Vec<_> = filter_params(view).chain([(SELECT, SELECT_ROWS)]).collect();
+    let back = view.back();
+    let fields = Vec::from_iter(filter_params(view).chain([(SELECT, SELECT_ROWS), (BACK, &back)]));
     html! {
-        form.selection method="get" {
+        // After Back, a browser would restore the ticks by position, and so to other events.
+        form.selection method="get" autocomplete="off" {
             (view.hidden_fields(&fields))
             div.picked {
                 label { input type="checkbox" data-select-all; " Select all" }
@@ -107,22 +120,54 @@ fn event_list(view: &View<'_>, filter: &SearchFilter, hits: &[SearchHit]) -> Htm
     }
 }
 
+/// Returns the number of events in `state` that have the topics of `filter`, for the state's tab.
+fn count_label(
+    counts: &[UndeliveredCounts],
+    filter: &SearchFilter,
+    state: State,
+) -> Option<String> {
+    let of: fn(&UndeliveredCounts) -> (u64, u64) = match state {
+        State::Pending => |topic| (topic.pending, topic.pending),
+        State::Retrying => |topic| (topic.retrying, topic.pending),
+        State::Dead => |topic| (topic.dead, topic.dead),
+        State::Delivered => return None,
+    };
+    let selected = counts.iter().filter(|it| filter.topics.includes(&it.topic));
+    let sampled: u64 = counts.iter().map(|topic| of(topic).1).sum();
+    let more = if sampled > MAX_SCANNED_EVENTS as u64 {
+        "+"
+    } else {
+        ""
+    };
+    Some(format!(
+        " ({}{more})",
+        format_number(selected.map(|topic| of(topic).0).sum())
+    ))
+}
+
 /// Renders a link that searches payloads and headers for the text in the Search field. Renders
 /// nothing if that field is empty or the payload filter is already set.
 ///
 /// Users often type something like an order number into the Search field, which does not search
-/// payloads.
+/// payloads. Text such as `user=barbara` also gets a link that searches for that header.
 fn payload_search_link(view: &View<'_>, filter: &SearchFilter) -> Html {
     html! {
         @if let (Some(text), None) = (view.params.get("q"), &filter.body) {
             @let params = filter_params_except(view, "q").chain([("body", text)]);
             " " a href=(view.events_link(params)) { "Search payloads and headers instead" }
         }
+        @for field in ["q", "body"].into_iter().filter(|_| filter.header.is_none()) {
+            @if let Some(text) = view.params.get(field).filter(|text| text.contains('=')) {
+                @let params = filter_params_except(view, field).chain([(HEADER, text)]);
+                br; a href=(view.events_link(params)) { "Search for this header" }
+            }
+        }
     }
 }
 
-/// Renders the page's heading and its filters, filled in from the request.
-fn filter_forms(view: &View<'_>) -> Html {
+/// Renders the page's heading and its filters, filled in from the request. `count` returns the end
+/// of a status tab's label.
+fn filter_forms(view: &View<'_>, count: &dyn Fn(State) -> Option<String>) -> Html {
     // The `transaction` and `exact_topic` filters have no text input. If set, each is shown as a
     // chip: a label with a link that removes the filter.
     let chip = |name: &str, label: &str| {
@@ -156,24 +201,31 @@ fn filter_forms(view: &View<'_>) -> Html {
     html! {
         h1.hidden { "Events" }
         (view.subscription_filter(&params))
-        form.search method="get" role="search" {
+        form.search method="get" role="search" autocomplete="off" {
             (view.hidden_fields(&hidden))
             (input("Search", "q", "id, topic or error", 18))
-            (chip(EXACT_TOPIC, "topic").unwrap_or_else(|| input("Topic", "topic", "mail.*", 11)))
-            (input("Exact key", "key", "shop.Order:5", 16))
-            (input("Header", HEADER, "user=barbara", 13))
-            (input("Payload or headers", "body", "any text", 11))
+            details open[filter_params(view).any(|(name, _)| !matches!(name, "q" | "state"))] {
+                summary { "More filters" }
+                div {
+                    @let topic = || input("Topic", "topic", "mail.*", 11);
+                    (chip(EXACT_TOPIC, "topic").unwrap_or_else(topic))
+                    (input("Exact key", "key", "shop.Order:5", 16))
+                    (input("Header", HEADER, "user=barbara", 13))
+                    (input("Payload or headers", "body", "any text", 11))
+                }
+            }
             button { "Search" }
             (chip(TRANSACTION, "transaction").unwrap_or_default())
         }
         // An audit log has no states.
         @if !view.admin.is_audit_log() {
             nav.states aria-label="Filter by status" {
-                @for (value, label, _) in STATE_CHOICES {
+                @for (value, label, state) in STATE_CHOICES {
+                    @let label = format!("{label}{}", state.and_then(count).unwrap_or_default());
                     @let others = filter_params_except(view, "state");
                     @let link = view.events_link(others.chain([("state", value)]));
                     @let is_current = value == current("state");
-                    (nav_link(label, &link, is_current.then_some("true")))
+                    (nav_link(&label, &link, is_current.then_some("true")))
                 }
             }
         }
@@ -202,12 +254,11 @@ fn state_actions(view: &View<'_>, filter: &SearchFilter) -> Option<[StateAction;
 
 /// Renders the buttons that apply the [`state_actions`] to all matching events.
 fn bulk_action_buttons(view: &View<'_>, filter: &SearchFilter) -> Html {
-    let select = view.covers_subscriptions().then_some((SELECT, SELECT_ALL));
     html! {
         @if let Some(actions) = state_actions(view, filter) {
             div.acts {
                 @for (value, _, label) in actions {
-                    @let pairs = filter_params(view).chain([("act", value)]).chain(select);
+                    @let pairs = filter_params(view).chain([("act", value)]);
                     (view.action_button(label, &Vec::from_iter(pairs)))
                 }
             }
@@ -242,24 +293,6 @@ fn pagination(view: &View<'_>, results: &SearchPage, is_first_page: bool) -> Htm
     }
 }
 
-/// Renders an event's status as a coloured label.
-pub(super) fn status_chip(view: &View<'_>, status: Status, is_retrying: bool) -> Html {
-    let (class, label) = match status {
-        _ if view.admin.is_audit_log() => ("", "recorded"),
-        Status::Published => ("good", "delivered"),
-        Status::DeadLettered => ("bad", "dead letter"),
-        Status::Pending if is_retrying => ("warn", "retrying"),
-        Status::Pending => ("", "pending"),
-    };
-    html! { span.chip.(class) { (label) } }
-}
-
-/// Renders the label of a dispatched event. It is not green, because the event may still fail in a
-/// subscription.
-pub(super) fn dispatched_chip() -> Html {
-    html! { span.chip { "dispatched" } }
-}
-
 /// Renders an event as a row of a list: its topic, payload summary, last error, headers, ordering
 /// key, time, subscription and status. The last error is omitted for a delivered event.
 pub(super) fn event_row(
@@ -270,7 +303,6 @@ pub(super) fn event_row(
 ) -> Html {
     let event = &hit.event;
     let id = event.id.to_string();
-    let is_retrying = has_been_postponed(event.attempts, event.last_error.as_deref());
     let error = (event.last_error.as_deref()).filter(|_| event.status != Status::Published);
     let subscription = hit.subscription.as_ref().map(|found| &*found.name);
     html! {
@@ -297,14 +329,12 @@ pub(super) fn event_row(
                         aria-label={ "Select " (event.topic) };
                 }
             }
-            @if hit.lacks_subscription {
-                span.chip.warn {
-                    @if hit.summarised.is_some() { "partly delivered" } @else { "not delivered" }
-                }
-            } @else if hit.is_dispatched {
-                (dispatched_chip())
+            @if view.admin.is_audit_log() {
+                span.chip { "recorded" }
+            } @else if hit.lacks_subscription || hit.is_dispatched {
+                (dispatched_chip(hit.summarised.is_some(), hit.lacks_subscription))
             } @else {
-                (status_chip(view, event.status, is_retrying))
+                (status_chip(event.status, (event.attempts, error), hit.waits_for.as_ref()))
             }
         }
     }

@@ -3,6 +3,7 @@
 use uuid::Uuid;
 
 use crate::dashboard::json::display_value;
+use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::view::View;
 use crate::error::ConfigError;
 use crate::logs::redaction::redact;
@@ -31,16 +32,16 @@ pub(super) const TRANSACTION: &str = "transaction";
 /// The parameter that selects the events with one header, as `name=value`.
 pub(super) const HEADER: &str = "header";
 
-/// The names of all filter parameters.
-const FILTER_PARAMS: [&str; 8] = [
-    "state",
-    "topic",
-    EXACT_TOPIC,
-    "key",
-    "q",
-    "body",
-    HEADER,
-    TRANSACTION,
+/// The name and the label of each filter parameter.
+const FILTERS: [(&str, &str); 8] = [
+    ("state", "Status"),
+    ("topic", "Topic"),
+    (EXACT_TOPIC, "Exact topic"),
+    ("key", "Ordering key"),
+    ("q", "Search"),
+    ("body", "Payload or headers"),
+    (HEADER, "Header"),
+    (TRANSACTION, "Transaction"),
 ];
 
 /// Returns the name and value of the parameter that selects `topic` and no other topic.
@@ -57,9 +58,12 @@ pub(super) fn topic_param(topic: &str) -> (&str, &str) {
 /// it is too long for a link. Databases agree only on the text of strings and integers.
 pub(super) fn header_filter(name: &str, value: &str) -> Option<String> {
     let is_comparable = value.starts_with('"') || value.parse::<i64>().is_ok();
-    let filter = format!("{name}={}", display_value(value));
+    let text = display_value(value);
+    let is_plain = text.trim() == text && !text.starts_with('"');
+    let filter = format!("{name}={}", if is_plain { &text } else { value });
     let fits = filter.chars().count() <= MAX_SEARCH_TEXT_CHARS;
-    (is_comparable && fits && !name.contains('=') && !filter.contains('\0')).then_some(filter)
+    let is_name = name.trim() == name && !name.contains(['=', '\0']);
+    (is_comparable && fits && is_name && !text.contains('\0')).then_some(filter)
 }
 
 /// Returns the search text that finds the events that failed with `error`.
@@ -125,7 +129,11 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, ConfigError>
         })
     };
     let parse_header = |text: &str| match text.split_once('=') {
-        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        Some((name, value)) => {
+            // PostgreSQL would reject a NUL, which a quoted value can have as an escape.
+            let value = display_value(value.trim()).replace('\0', "\u{fffd}");
+            Ok((name.trim().to_owned(), value))
+        }
         None => Err(ConfigError::new(format!(
             "the header filter `{text}` is not valid: enter a name and a value, as in \
              `user=barbara`"
@@ -147,8 +155,23 @@ pub(super) fn parse_filter(view: &View<'_>) -> Result<SearchFilter, ConfigError>
 
 /// Returns the request's filter parameters, to carry them over to a link or a form.
 pub(super) fn filter_params<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let with_value = |name| Some((name, view.params.get(name)?));
-    FILTER_PARAMS.into_iter().filter_map(with_value)
+    let with_value = |(name, _)| Some((name, view.params.get(name)?));
+    FILTERS.into_iter().filter_map(with_value)
+}
+
+/// Describes each filter of the request except the status, as in `Topic: mail.*`. The values of
+/// the parameters in `secret` are left out.
+pub(super) fn describe_filters(view: &View<'_>, secret: &[&str]) -> Vec<String> {
+    let describe = |(name, label): &(&str, &str)| {
+        let value = quote_if_needed(view.params.get(name)?);
+        let value = if secret.contains(name) {
+            "(not recorded)"
+        } else {
+            &value
+        };
+        Some(format!("{label}: {value}"))
+    };
+    FILTERS[1..].iter().filter_map(describe).collect()
 }
 
 /// Like [`filter_params`], but omits the parameter named `excluded`.

@@ -13,6 +13,7 @@ mod event_cause;
 mod event_resend;
 mod event_selection;
 mod event_subscriptions;
+mod event_timeline;
 mod events;
 mod filters;
 mod operations;
@@ -28,8 +29,9 @@ mod topics;
 use axum::http::StatusCode;
 use maud::{Html, html};
 
+use super::params::Params;
 use super::submission::{Outcome, once};
-use super::view::{Reply, View};
+use super::view::{BACK, Reply, View};
 use super::widgets::link_button;
 use crate::error::Error;
 
@@ -129,18 +131,31 @@ async fn perform_action(view: &View<'_>) -> Result<Outcome, Error> {
 /// Returns the link that leaves the confirmation page of the request's action. `result` is the
 /// notice for the target page, or empty for the Cancel button.
 ///
-/// The link leads to the event that the request names, if that still exists. For other actions on
-/// events, it leads to their list with the same filters. Otherwise it leads to the overview.
+/// The link leads to the page on which the action began. If that is the page of an event that the
+/// action has deleted, it leads to the list of events.
 fn return_link(view: &View<'_>, result: &str) -> String {
-    let done = ("done", result);
-    let action = view.params.get("act").unwrap_or_default();
-    let was_deleted = !result.is_empty() && matches!(action, "delete" | "cancel");
-    match (action, view.params.get("event")) {
-        ("probe", _) if view.params.get("back") == Some("outbox") => view.outbox_link([done]),
-        ("pause" | "resume" | "probe" | "enable", _) => view.link([done]),
-        (_, Some(id)) if !was_deleted => view.link([("event", id), done]),
-        _ => view.events_link([done].into_iter().chain(filters::filter_params(view))),
+    let default = view.link([("event", view.params.get("event").unwrap_or_default())]);
+    // The link is built anew, so that it cannot lead to another site.
+    let back = Params::parse(
+        view.params
+            .get(BACK)
+            .unwrap_or(&default)
+            .trim_start_matches('?'),
+    );
+    let is_same = |name| back.get(name) == view.params.get(name);
+    let is_gone = match result.split_once('-') {
+        Some(("cancel", _)) => is_same("event"),
+        Some(("delete", count)) => count != "0" && is_same("event") && is_same("subscription"),
+        _ => false,
+    };
+    if is_gone && back.get("event").is_some() {
+        return view.events_link(
+            [("done", result)]
+                .into_iter()
+                .chain(filters::filter_params(view)),
+        );
     }
+    back.page_link(result)
 }
 
 /// Renders the button that leaves a confirmation page without a change.

@@ -10,10 +10,10 @@ use crate::dashboard::format::{absolute_time, pluralize, relative_time, truncate
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::error::Error;
 use crate::event::subscription::SubscriptionSet;
-use crate::store::inspect::operations::{MAX_LISTED_OPERATIONS, Operation};
+use crate::store::inspect::operations::{Listing, MAX_LISTED_OPERATIONS, Operation};
 use crate::store::operate::operations::SINGLE_EVENT_PREFIX;
 
-/// Renders the latest operator actions, newest first.
+/// Renders a page of operator actions, newest first. It starts after the action `before`.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let (mut store, mut subscriptions) = (view.admin.store()?, SubscriptionSet::default());
     if view.covers_subscriptions() {
@@ -21,7 +21,11 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         store = view.admin.across_subscriptions().store()?;
     }
     let subscriptions = (view.scope != Scope::DirectOutbox).then_some(subscriptions);
-    let operations = store.recent_operations().await?;
+    let before = view.params.get_parsed("before");
+    let mut operations = store.operations(Listing::Page { before }).await?;
+    let has_more = operations.len() > MAX_LISTED_OPERATIONS;
+    operations.truncate(MAX_LISTED_OPERATIONS);
+    let link = |before: &str| view.link([("show", "operations"), ("before", before)]);
     let now = Utc::now();
     let subject = match view.scope {
         Scope::DirectOutbox => "this outbox",
@@ -58,8 +62,11 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
                     }
                 }
             }
-            @if operations.len() >= MAX_LISTED_OPERATIONS {
-                p.soft { "Showing the latest " (operations.len()) " actions." }
+        }
+        nav.pages aria-label="Pagination" {
+            @if before.is_some() { a href=(link("")) rel="first" { "Newest" } }
+            @if let Some(last) = operations.last().filter(|_| has_more) {
+                a.button href=(link(&last.id.to_string())) rel="next" { "Older" }
             }
         }
     };
@@ -148,7 +155,11 @@ fn describe_end(operation: &Operation, now: DateTimeUtc) -> Html {
 ///
 /// A single event is shown as a link to its page. A deleted event has no page to link to.
 fn details(view: &View<'_>, subscription: Option<&str>, operation: &Operation) -> Html {
-    let reason = truncated(operation.reason.as_deref().unwrap_or_default());
+    let reason = operation.reason.as_deref().unwrap_or_default();
+    if let (Some(_), Some((summary, events))) = (operation.events, reason.split_once('\n')) {
+        return html! { details { summary { (truncated(summary)) } pre { (events) } } };
+    }
+    let reason = truncated(reason);
     if let "retry" | "dead_letter" | "resend" = operation.action.as_str()
         && let Some(description) = reason.strip_prefix(SINGLE_EVENT_PREFIX)
         && let (id, rest) = description.split_once(' ').unwrap_or((description, ""))

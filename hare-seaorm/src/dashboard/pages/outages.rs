@@ -46,15 +46,11 @@ pub(super) fn alert(
 /// Renders the button that opens the confirmation page for a probe of `subscription`, or of the
 /// selected queue. Renders nothing for a read-only user.
 pub(super) fn probe_button(view: &View<'_>, subscription: Option<&str>) -> Html {
-    // The operator returns to the page of all subscriptions, if they came from there.
-    let back = if subscription.is_some() { "outbox" } else { "" };
-    let params = [("act", "probe"), ("back", back)];
-    view.queue_action_button(subscription, "Retry now\u{2026}", &params)
+    view.queue_action_button(subscription, "Retry now\u{2026}", &[("act", "probe")])
 }
 
 /// Returns the page that asks the operator to confirm a probe.
 pub(super) fn confirm_probe(view: &View<'_>) -> Reply {
-    let back = view.params.get("back").unwrap_or_default();
     let body = html! {
         p {
             "Relays probe the receiver at their next poll, and resume delivery if it has \
@@ -66,7 +62,7 @@ pub(super) fn confirm_probe(view: &View<'_>) -> Reply {
         } @else {
             (view.scope_note())
         }
-        (confirmation_form(view, "Retry now", &[("act", "probe"), ("back", back)]))
+        (confirmation_form(view, "Retry now", &[("act", "probe")]))
     };
     view.dialog("Retry now", "Retry now?", body)
 }

@@ -8,8 +8,9 @@ use sea_orm::prelude::DateTimeUtc;
 use super::filters::{error_search_text, topic_param};
 use super::topics::{self, count_cell};
 use super::{outages, subscription_alerts, subscriptions};
-use crate::admin::TopicPause;
+use crate::admin::obstacles::Obstacles;
 use crate::admin::search::MAX_ACTIVITY_SEQUENCES;
+use crate::admin::{ListedEvent, TopicPause, WaitsFor};
 use crate::dashboard::chart;
 use crate::dashboard::format::{
     describe_set, error_preview, format_capped_count, format_duration, format_number, pluralize,
@@ -21,7 +22,6 @@ use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::{alert_list, link_button};
 use crate::error::Error;
 use crate::logs::redaction::redact;
-use crate::outbox::Status;
 use crate::store::inspect::statistics::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
 use crate::store::sql::conventions::last_error::is_outage;
 
@@ -29,17 +29,20 @@ use crate::store::sql::conventions::last_error::is_outage;
 /// limit.
 const MAX_ALERTS_PER_KIND: usize = 3;
 
+/// The maximum number of overdue topics that are considered for an alert.
+const MAX_INSPECTED_TOPICS: usize = 10;
+
 /// Renders the overview. The statistics may come from the cache, but the selected queue's pauses
 /// are always current.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view.stats().await?;
-    let pauses = topics::load_pauses(view).await?;
+    let obstacles = view.admin.obstacles().await?;
     let all = match view.scope {
         Scope::DirectOutbox => None,
         _ => Some(view.outbox.subscriptions(&view.admin).await?),
     };
     let all = all.as_deref();
-    let alerts = alerts_section(view, &stats, all, &pauses).await?;
+    let alerts = alerts_section(view, &stats, all, &obstacles).await?;
     let body = html! {
         h1.hidden { "Overview" }
         (view.subscription_filter(&[]))
@@ -60,7 +63,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
             }
             (charts(view, &stats))
             (top_errors_section(view, &stats.top_errors))
-            (topics::overview_section(view, &stats, &pauses))
+            (topics::overview_section(view, &stats, &obstacles))
         }
     };
     Ok(view.page(Tab::Overview, "Overview", body))
@@ -73,9 +76,9 @@ async fn alerts_section(
     view: &View<'_>,
     stats: &OutboxStats,
     subscriptions: Option<&SubscriptionStats>,
-    pauses: &[TopicPause],
+    obstacles: &Obstacles,
 ) -> Result<Html, Error> {
-    let mut pauses = pauses.to_vec();
+    let mut pauses = obstacles.pauses.clone();
     pauses.retain(|pause| !view.covers_subscriptions() || pause.subscription.is_none());
     let retrying: Vec<_> = stats
         .top_errors
@@ -85,12 +88,30 @@ async fn alerts_section(
         .take(MAX_ALERTS_PER_KIND)
         .collect();
     let mut overdue = Vec::new();
+    let selected = subscriptions
+        .zip(view.subscription())
+        .and_then(|(all, it)| all.get(it.id));
+    let is_unserved = selected.is_some_and(|state| state.backlog.is_unserved);
     for topic in most_overdue_topics(stats, &pauses) {
-        overdue.extend(overdue_alert(view, topic, &retrying, stats.now).await?);
+        if is_unserved || overdue.len() == MAX_ALERTS_PER_KIND {
+            break;
+        }
+        overdue.extend(overdue_alert(view, obstacles, topic, &retrying, stats.now).await?);
     }
+    // Pauses have their own alerts, and so have the events that wait for a dispatch.
+    let is_lag_explained = |name: &str| {
+        !stats.is_partial()
+            && (stats.topics.iter())
+                .filter(|it| it.subscription.as_deref() == Some(name))
+                .filter(|it| {
+                    it.due_since
+                        .is_some_and(|since| since + OVERDUE_AFTER <= stats.now)
+                })
+                .all(|it| !obstacles.pauses_of(Some(name), &it.topic).is_empty())
+    };
     let alerts = html! {
         @if let Some(all) = subscriptions {
-            (subscription_alerts::overview_alerts(view, all, stats.now))
+            (subscription_alerts::overview_alerts(view, all, is_lag_explained, stats.now))
         }
         @for outage in &stats.outages { (outages::alert(view, None, outage, stats.now)) }
         (dead_letter_alert(view, stats.dead_letter_count()))
@@ -161,7 +182,7 @@ struct OverdueTopic<'a> {
     name: &'a str,
 }
 
-/// Returns up to [`MAX_ALERTS_PER_KIND`] overdue topics that are not paused, longest overdue first.
+/// Returns up to [`MAX_INSPECTED_TOPICS`] overdue topics that are not paused, oldest first.
 fn most_overdue_topics<'a>(stats: &'a OutboxStats, pauses: &[TopicPause]) -> Vec<OverdueTopic<'a>> {
     let mut overdue: Vec<_> = stats
         .own_topics()
@@ -176,17 +197,18 @@ fn most_overdue_topics<'a>(stats: &'a OutboxStats, pauses: &[TopicPause]) -> Vec
         .filter(|topic| topic.due_since + OVERDUE_AFTER <= stats.now)
         .collect();
     overdue.sort_unstable();
-    overdue.truncate(MAX_ALERTS_PER_KIND);
+    overdue.truncate(MAX_INSPECTED_TOPICS);
     overdue
 }
 
 /// Renders the alert for an overdue topic. The alert links to the topic's first pending event. If
 /// that event is no longer pending, the alert links to the list of the topic's pending events.
 ///
-/// Returns `None` if the first event failed with one of `reported_errors`, which already have an
-/// alert. `stats_time` is when the cached statistics were loaded.
+/// Returns `None` if the reason why the first event waits has an alert of its own, as
+/// `reported_errors` do. `stats_time` is when the cached statistics were loaded.
 async fn overdue_alert(
     view: &View<'_>,
+    obstacles: &Obstacles,
     topic: OverdueTopic<'_>,
     reported_errors: &[&ErrorGroup],
     stats_time: DateTimeUtc,
@@ -195,21 +217,28 @@ async fn overdue_alert(
     // pending event. The event may have been delivered since. After a failover, a newer event may
     // also have reused the sequence. Such an event has another topic, or was created after
     // `stats_time`.
-    let first_event = view
+    let first = (view
         .admin
-        .event_by_sequence(topic.first_sequence)
-        .await?
-        .filter(|event| {
-            event.status == Status::Pending
-                && event.topic == topic.name
-                && event.created_at <= stats_time
-        });
-    let error = first_event.as_ref().and_then(|it| it.last_error.as_ref());
-    if reported_errors.iter().any(|it| Some(&it.error) == error) {
-        return Ok(None);
-    }
-    let link = match first_event {
-        Some(event) => view.link([("event", event.id.to_string().as_str())]),
+        .pending_by_sequence(obstacles, topic.first_sequence)
+        .await?)
+        .filter(|(event, _)| event.topic == topic.name && event.created_at <= stats_time);
+    let has_alert = |(event, reason): &(ListedEvent, WaitsFor)| {
+        let (event, reason) = match reason {
+            WaitsFor::Earlier { event, waits_for } => (&**event, &**waits_for),
+            _ => (event, reason),
+        };
+        match reason {
+            WaitsFor::Receiver { other_topic, .. } => other_topic.is_none(),
+            WaitsFor::Relay | WaitsFor::Outcome { .. } | WaitsFor::Time { .. } => {
+                (reported_errors.iter()).any(|it| Some(&it.error) == event.last_error.as_ref())
+            }
+            WaitsFor::Subscription { .. } => false,
+            _ => true,
+        }
+    };
+    let link = match first {
+        Some(first) if has_alert(&first) => return Ok(None),
+        Some((event, _)) => view.link([("event", event.id.to_string().as_str())]),
         None => view.events_link([("state", "pending"), topic_param(topic.name)]),
     };
     Ok(Some(html! {

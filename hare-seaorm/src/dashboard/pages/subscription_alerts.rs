@@ -1,16 +1,17 @@
 //! The alerts about subscriptions, for the overview of an outbox and that of a subscription.
 
+use itertools::Itertools;
 use maud::{Html, html};
 use sea_orm::Iterable;
 use sea_orm::prelude::DateTimeUtc;
 
+use super::delivery_status::explain_disabled;
 use super::outages;
-use crate::dashboard::format::{format_duration, format_number, pluralize, relative_time};
+use crate::dashboard::format::{format_duration, format_number, pluralize};
 use crate::dashboard::stats::OVERDUE_AFTER;
 use crate::dashboard::subscription_stats::{Condition, SubscriptionState, SubscriptionStats};
 use crate::dashboard::view::View;
 use crate::dashboard::widgets::link_button;
-use crate::event::disabling::DisableReason;
 use crate::event::subscription::Start;
 
 const MAX_NAMES_PER_ALERT: usize = 3;
@@ -64,9 +65,11 @@ fn summary(condition: Condition, count: usize) -> String {
 }
 
 /// Renders the `<li>` elements for the overview of the outbox or of the selected subscription.
+/// `is_lag_explained` returns whether another alert accounts for the lag of a subscription.
 pub(super) fn overview_alerts(
     view: &View<'_>,
     stats: &SubscriptionStats,
+    is_lag_explained: impl Fn(&str) -> bool,
     now: DateTimeUtc,
 ) -> Html {
     html! {
@@ -79,7 +82,11 @@ pub(super) fn overview_alerts(
                 @if condition == Condition::Unavailable {
                     (outage_alerts(view, stats, now))
                 } @else {
-                    (condition_alert(view, stats, condition))
+                    @let affected = stats.subscriptions.iter().filter(|state| {
+                        state.needs_alert(condition, || is_lag_explained(state.name()))
+                    });
+                    @let lagging_first = affected.sorted_by_key(|it| !it.has(Condition::Lagging));
+                    (condition_alert(view, lagging_first.as_slice(), condition))
                 }
             }
         }
@@ -103,16 +110,7 @@ fn own_alerts(view: &View<'_>, state: &SubscriptionState, now: DateTimeUtc) -> H
     html! {
         @if let Some(disabled) = state.stored.disabled {
             li {
-                p {
-                    b { "This subscription was disabled" } " " (relative_time(disabled.at, now))
-                    ", because "
-                    @match disabled.reason {
-                        DisableReason::Gone => "its endpoint responded with status 410 (Gone)",
-                        DisableReason::Failing => "all its attempts had failed for too long",
-                    }
-                    ". It gets no events."
-                }
-                (view.action_button("Enable\u{2026}", &[("act", "enable")]))
+                (explain_disabled(view, disabled, now))
             }
         }
         @if state.has(Condition::Unserved) {
@@ -166,7 +164,7 @@ fn outage_alerts(view: &View<'_>, stats: &SubscriptionStats, now: DateTimeUtc) -
     let unavailable = stats.with(Condition::Unavailable);
     html! {
         @if unavailable.iter().any(|state| state.outages.is_empty()) {
-            (condition_alert(view, stats, Condition::Unavailable))
+            (condition_alert(view, &unavailable, Condition::Unavailable))
         }
         @for state in unavailable {
             @for outage in &state.outages {
@@ -176,9 +174,8 @@ fn outage_alerts(view: &View<'_>, stats: &SubscriptionStats, now: DateTimeUtc) -
     }
 }
 
-/// Renders the alert for all subscriptions in `condition`, if there are any.
-fn condition_alert(view: &View<'_>, stats: &SubscriptionStats, condition: Condition) -> Html {
-    let affected = stats.with(condition);
+/// Renders the alert for the `affected` subscriptions in `condition`, if there are any.
+fn condition_alert(view: &View<'_>, affected: &[&SubscriptionState], condition: Condition) -> Html {
     if affected.is_empty() {
         return Html::default();
     }
@@ -197,6 +194,9 @@ fn condition_alert(view: &View<'_>, stats: &SubscriptionStats, condition: Condit
                 @for (index, state) in affected.iter().take(MAX_NAMES_PER_ALERT).enumerate() {
                     @if index > 0 { ", " }
                     a href=(view.subscription_link(state.name(), [])) { (state.name()) }
+                    @if let Some(lag) = state.backlog.lag.filter(|lag| *lag >= OVERDUE_AFTER) {
+                        " (" (format_duration(lag)) " behind)"
+                    }
                 }
                 @if omitted > 0 { " and " (format_number(omitted)) " more" }
             }

@@ -160,7 +160,7 @@ fn search_form(view: &View<'_>) -> Html {
         ..TextInput::default()
     };
     html! {
-        form.search method="get" role="search" {
+        form.search method="get" role="search" autocomplete="off" {
             (view.hidden_fields(&[show, state]))
             label { "Name " (input.render(view.params.get("q"))) }
             button { "Search" }

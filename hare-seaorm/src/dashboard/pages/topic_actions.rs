@@ -105,22 +105,36 @@ pub(super) fn confirm_pause(view: &View<'_>) -> Reply {
 /// operator has paused it. A pause of the whole outbox cannot be resumed for one subscription.
 pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
     view.admin.require_table().await?;
-    let pauses = view.admin.stored_pauses().await?;
+    let obstacles = view.admin.obstacles().await?;
     let topic = view.params.get("topic").unwrap_or_default();
+    let queue = view.subscription().map(|selected| &*selected.name);
     let is_requested = |pause: &&TopicPause| {
-        pause.topic == topic && !pause.is_replay && !is_inherited(view, pause)
+        pause.topic == topic && !pause.is_replay && pause.subscription.as_deref() == queue
     };
-    let Some(pause) = pauses.iter().find(is_requested) else {
+    let Some(pause) = obstacles.pauses.iter().find(is_requested) else {
         let text = "The topic has already been resumed, or the pause has expired.";
         let not_paused = || view.error_page(StatusCode::NOT_FOUND, "Topic not paused", text);
-        return Ok(inherited_pause_page(view, &pauses, topic).unwrap_or_else(not_paused));
+        return Ok(inherited_pause_page(view, &obstacles.pauses, topic).unwrap_or_else(not_paused));
     };
+    let other = obstacles
+        .pauses_of(queue, topic)
+        .into_iter()
+        .find(|it| !is_requested(it));
     let body = html! {
         p { (describe_pause(pause, Utc::now())) }
         (view.scope_note())
+        @if let Some(other) = other {
+            p {
+                b {
+                    "Another pause still holds its events"
+                    @if let Some(name) = &other.subscription { " in " (name) } "."
+                }
+                " " (describe_pause(other, Utc::now()))
+            }
+        }
         p {
-            "Relays start delivering its pending events immediately. Deliveries cannot be \
-             undone."
+            "Relays start delivering the events that are no longer paused immediately. Deliveries \
+             cannot be undone."
         }
         (confirmation_form(view, "Resume", &[("act", "resume"), ("topic", topic)]))
     };
@@ -190,11 +204,13 @@ async fn start_pause(view: &View<'_>, topic: &str) -> Result<(), Error> {
 pub(super) async fn resume_topic(view: &View<'_>) -> Result<Outcome, Error> {
     let topic = view.params.get("topic").unwrap_or_default();
     let was_paused = view.admin.resume(topic).await?;
-    if !was_paused && view.subscription().is_some() {
-        let pauses = view.admin.stored_pauses().await?;
-        if let Some(error_page) = inherited_pause_page(view, &pauses, topic) {
-            return Ok(Outcome::Refused(error_page));
-        }
+    let obstacles = view.admin.obstacles().await?;
+    if !was_paused && let Some(error_page) = inherited_pause_page(view, &obstacles.pauses, topic) {
+        return Ok(Outcome::Refused(error_page));
     }
-    Ok(Outcome::Done(format!("resume-{}", u8::from(was_paused))))
+    let queue = view.subscription().map(|selected| &*selected.name);
+    Ok(Outcome::Done(match obstacles.pauses_of(queue, topic)[..] {
+        [] => format!("resume-{}", u8::from(was_paused)),
+        _ => format!("still_paused-{}", u8::from(was_paused)),
+    }))
 }

@@ -10,11 +10,12 @@ use super::delivery_status::{describe_pause, pause_scope_note, resume_button};
 use super::filters::topic_param;
 use super::pagination::paginate;
 use crate::admin::TopicPause;
+use crate::admin::obstacles::Obstacles;
 use crate::dashboard::format::{format_number, pluralize, relative_time};
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::stats::OutboxStats;
 use crate::dashboard::view::{Reply, Tab, View};
-use crate::dashboard::widgets::link_button;
+use crate::dashboard::widgets::{alert_list, link_button};
 use crate::error::Error;
 use crate::store::check::survey::Survey;
 use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
@@ -22,14 +23,6 @@ use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 const MAX_TOPICS_ON_OVERVIEW: usize = 25;
 const MAX_PAUSES_ON_OVERVIEW: usize = 5;
 const MAX_IDLE_TOPICS: usize = 100;
-
-/// Returns the active pauses of everything that the page covers, oldest first.
-pub(super) async fn load_pauses(view: &View<'_>) -> Result<Vec<TopicPause>, Error> {
-    if view.covers_subscriptions() {
-        return view.admin.across_subscriptions().stored_pauses().await;
-    }
-    view.admin.stored_pauses().await
-}
 
 /// Returns the sorted topics of the outbox's newest events, as far as the selected queue has them.
 pub(super) async fn recent_topics(view: &View<'_>) -> Result<Vec<String>, Error> {
@@ -47,7 +40,7 @@ pub(super) async fn recent_topics(view: &View<'_>) -> Result<Vec<String>, Error>
 /// also lists the other recent topics.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let stats = view.stats().await?;
-    let pauses = load_pauses(view).await?;
+    let obstacles = view.admin.obstacles().await?;
     let mut idle = Vec::new();
     if view.params.get_parsed::<usize>("page").unwrap_or(1) <= 1 {
         idle = recent_topics(view).await?;
@@ -57,19 +50,20 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
     let (topics, navigation) = paginate(view, &[("show", "topics")], "topics", &stats.topics);
     let body = html! {
         (view.subscription_filter(&[("show", "topics")]))
+        (alert_list(pause_alerts(view, &obstacles.pauses, Utc::now())).unwrap_or_default())
         section {
             h1 { "Topics with undelivered events" }
-            (topics_table(view, &stats, topics, &pauses))
+            (topics_table(view, &stats, topics, &obstacles))
         }
         (navigation)
-        @if !idle.is_empty() { (idle_section(view, &idle, &pauses)) }
+        @if !idle.is_empty() { (idle_section(view, &idle, &obstacles)) }
         div.acts { (view.action_button("Pause another topic\u{2026}", &[("act", "pause")])) }
     };
     Ok(view.page(Tab::Topics, "Topics", body))
 }
 
 /// Renders the recent topics that have no undelivered events.
-fn idle_section(view: &View<'_>, topics: &[String], pauses: &[TopicPause]) -> Html {
+fn idle_section(view: &View<'_>, topics: &[String], obstacles: &Obstacles) -> Html {
     html! {
         section {
             h2 { "Other recent topics" }
@@ -77,7 +71,7 @@ fn idle_section(view: &View<'_>, topics: &[String], pauses: &[TopicPause]) -> Ht
                 thead { tr { th { "Topic" } th {} } }
                 tbody {
                     @for topic in topics.iter().take(MAX_IDLE_TOPICS) {
-                        tr { (topic_cell(view, topic)) (pause_cell(view, None, topic, pauses)) }
+                        tr { (topic_cell(view, topic)) (pause_cell(view, None, topic, obstacles)) }
                     }
                 }
             }
@@ -92,7 +86,7 @@ fn idle_section(view: &View<'_>, topics: &[String], pauses: &[TopicPause]) -> Ht
 /// Renders a page of the active pauses, oldest first.
 pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
     view.admin.require_table().await?;
-    let pauses = load_pauses(view).await?;
+    let pauses = view.admin.obstacles().await?.pauses;
     let (pauses, navigation) = paginate(view, &[("show", "pauses")], "pauses", &pauses);
     let body = html! {
         (view.subscription_filter(&[("show", "pauses")]))
@@ -111,14 +105,14 @@ pub(super) async fn pauses_page(view: &View<'_>) -> Result<Reply, Error> {
 pub(super) fn overview_section(
     view: &View<'_>,
     stats: &OutboxStats,
-    pauses: &[TopicPause],
+    obstacles: &Obstacles,
 ) -> Html {
     let all = &stats.topics;
     let (shown, omitted) = all.split_at(all.len().min(MAX_TOPICS_ON_OVERVIEW));
     html! {
         section {
             h2 { "Topics with undelivered events" }
-            (topics_table(view, stats, shown, pauses))
+            (topics_table(view, stats, shown, obstacles))
             @if !omitted.is_empty() {
                 p.pages {
                     span.soft {
@@ -192,7 +186,7 @@ fn topics_table(
     view: &View<'_>,
     stats: &OutboxStats,
     topics: &[UndeliveredCounts],
-    pauses: &[TopicPause],
+    obstacles: &Obstacles,
 ) -> Html {
     if topics.is_empty() {
         return html! { p.soft { "No undelivered events." } };
@@ -213,7 +207,7 @@ fn topics_table(
                     th.number { "Dead letters" } th {}
                 }
             }
-            tbody { @for topic in topics { (topic_row(view, topic, pauses, stats.now)) } }
+            tbody { @for topic in topics { (topic_row(view, topic, obstacles, stats.now)) } }
         }
     }
 }
@@ -221,7 +215,7 @@ fn topics_table(
 fn topic_row(
     view: &View<'_>,
     topic: &UndeliveredCounts,
-    pauses: &[TopicPause],
+    obstacles: &Obstacles,
     now: DateTimeUtc,
 ) -> Html {
     let filter = topic_param(&topic.topic);
@@ -239,7 +233,7 @@ fn topic_row(
             }
             (count_cell(view, queue, "Retrying", topic.retrying, "retrying", filter))
             (count_cell(view, queue, "Dead letters", topic.dead, "dead", filter))
-            (pause_cell(view, queue, &topic.topic, pauses))
+            (pause_cell(view, queue, &topic.topic, obstacles))
         }
     }
 }
@@ -249,20 +243,25 @@ fn topic_cell(view: &View<'_>, topic: &str) -> Html {
     html! { td.wide.topic { a href=(link) { (quote_if_needed(topic)) } } }
 }
 
-/// Renders the cell with the button that pauses or resumes `topic` in the subscription `queue`, or
-/// in the selected queue.
-fn pause_cell(view: &View<'_>, queue: Option<&str>, topic: &str, pauses: &[TopicPause]) -> Html {
-    let pause = pauses.iter().find(|pause| {
-        let is_of_queue = pause.subscription.is_none()
-            || !view.covers_subscriptions()
-            || pause.subscription.as_deref() == queue;
-        is_of_queue && pause.includes(topic)
-    });
+/// Renders the cell with the pauses of `topic` in the subscription `queue`, or in the selected
+/// scope, and with the button that pauses it there unless one of them covers all of that.
+fn pause_cell(view: &View<'_>, queue: Option<&str>, topic: &str, obstacles: &Obstacles) -> Html {
+    let scope = queue.or(view.subscription().map(|selected| &*selected.name));
+    let mut pauses = obstacles.pauses_of(scope, topic);
+    pauses.retain(|pause| pause.includes(topic));
+    let whole = pauses
+        .iter()
+        .find(|it| it.subscription.is_none() || scope.is_some());
     html! {
         td.act {
-            @if let Some(pause) = pause {
-                span.chip { "paused" } " " (resume_button(view, pause))
-            } @else {
+            @if let Some(pause) = whole.or(pauses.first()) {
+                span.chip {
+                    "paused"
+                    @if let (None, Some(name)) = (whole, &pause.subscription) { " in " (name) }
+                }
+                " " (resume_button(view, pause))
+            }
+            @if whole.is_none() {
                 @let params = [("act", "pause"), topic_param(topic)];
                 (view.queue_action_button(queue, "Pause\u{2026}", &params))
             }

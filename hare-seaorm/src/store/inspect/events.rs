@@ -5,7 +5,7 @@
 //! sequences that were missing. See [`feed`](crate::store::feed).
 
 use sea_orm::prelude::DateTimeUtc;
-use sea_orm::{DbErr, QueryResult, Statement};
+use sea_orm::{DbBackend, DbErr, QueryResult, Statement};
 use uuid::Uuid;
 
 use super::budget::fitting_prefix;
@@ -20,7 +20,7 @@ use crate::store::sql::conventions::expired;
 use crate::store::sql::conventions::last_error::postponed_condition;
 use crate::store::sql::table::TableNames;
 use crate::store::sql::topics::{and_topics, and_topics_indexed};
-use crate::store::sql::{Fragment, number, padded, sql, statement, table_sql};
+use crate::store::sql::{Fragment, in_sequences, number, padded, sql, statement, table_sql};
 
 /// Selects the topics to list, and whether to load payloads.
 #[derive(Debug, Clone, Default)]
@@ -185,19 +185,36 @@ impl Store {
         self.optional("reading an event", statement, read).await
     }
 
-    /// Finds the event with this id, and returns the head of its ordering key. That may be the
-    /// event itself. The *head* is the earliest event of the key that is pending, or is a dead
-    /// letter that does not release the key.
-    ///
-    /// Returns `None` if the event does not exist, has no key, or its key has no head.
-    pub(crate) async fn head_of_same_key<M: OutboxEvent>(
+    /// Returns each of up to 1,000 `sequences` that exists, with its [`NextInLine`].
+    pub(crate) async fn next_in_line(
         &self,
-        id: Uuid,
-    ) -> Result<Option<M>, Error> {
-        let statement = head_statement(&self.names, id);
-        self.optional("reading the first event of a key", statement, model)
-            .await
+        sequences: &[i64],
+    ) -> Result<Vec<(i64, NextInLine)>, Error> {
+        let statement = next_in_line_statement(&self.names, sequences);
+        self.all("reading the first event of a key", statement, |row| {
+            let next = NextInLine {
+                event: read_listed(row)?,
+                leased_by: row.try_get("", "leased_by")?,
+                lease_until: row.try_get("", "lease_until")?,
+                next_attempt_at: row.try_get("", "next_attempt_at")?,
+                now: row.try_get("", "hare_now")?,
+            };
+            Ok((row.try_get("", "waiting")?, next))
+        })
+        .await
     }
+}
+
+/// The row that decides when an event is delivered: the head of its ordering key, or its own row if
+/// it has no key or is a dead letter.
+#[derive(Debug)]
+pub(crate) struct NextInLine {
+    pub(crate) event: ListedEvent,
+    pub(crate) leased_by: Option<String>,
+    pub(crate) lease_until: Option<DateTimeUtc>,
+    pub(crate) next_attempt_at: Option<DateTimeUtc>,
+    /// The database's current time.
+    pub(crate) now: DateTimeUtc,
 }
 
 fn newest_statement(names: &TableNames) -> Statement {
@@ -289,32 +306,42 @@ fn by_sequence_statement(
 }
 
 fn find_statement(names: &TableNames, id: Uuid) -> Statement {
+    let has_id = match names.subscription {
+        None => "o.id = {id}",
+        // `hare_delivery` has no index on `id`.
+        Some(_) => {
+            "o.sequence = (SELECT y.sequence FROM {outbox_table} AS y WHERE y.id = {id}) AND o.id = {id}"
+        }
+    };
     statement!(
         names,
         "SELECT {all_columns}, {now} AS hare_now FROM {table} AS o{event_join} WHERE {o_scope}{has_id}",
-        has_id = has_id(names, "o", id),
+        has_id = table_sql!(names, has_id, id),
     )
 }
 
-fn head_statement(names: &TableNames, id: Uuid) -> Statement {
+fn next_in_line_statement(names: &TableNames, sequences: &[i64]) -> Statement {
+    // A join on the subquery could scan the table if its statistics are stale.
+    let template = match names.backend {
+        DbBackend::Postgres => {
+            "CROSS JOIN LATERAL (SELECT * FROM {table} AS o WHERE {o_scope}o.sequence = p.head LIMIT 1) AS o"
+        }
+        DbBackend::MySql => {
+            "STRAIGHT_JOIN {table} AS o{by_primary} ON {o_scope}o.sequence = p.head"
+        }
+        _ => "CROSS JOIN {table} AS o ON {o_scope}o.sequence = p.head",
+    };
     statement!(
         names,
-        "SELECT {all_columns} FROM {table} AS i JOIN {table} AS o ON {o_scope}o.sequence = ({first}){event_join}\nWHERE {i_scope}{has_id}",
-        first = head_of_key(names, "i.ordering_key"),
-        has_id = has_id(names, "i", id),
+        "SELECT p.waiting, {columns}, o.leased_by, o.lease_until, o.next_attempt_at, {now} AS hare_now FROM (\
+         \n  SELECT i.sequence AS waiting, COALESCE(CASE WHEN i.dead_lettered_at IS NULL THEN ({head}) END, i.sequence) AS head\
+         \n  FROM {table} AS i{by_primary} WHERE {i_scope}{is_listed} LIMIT 1000\
+         \n) AS p {join}",
+        columns = Fragment::text(LISTED_COLUMNS),
+        head = head_of_key(names, "i.ordering_key"),
+        is_listed = in_sequences(names.backend, "i.sequence", sequences),
+        join = table_sql!(names, template),
     )
-}
-
-/// Returns the condition that the row `alias` is that of the event `id`.
-fn has_id(names: &TableNames, alias: &str, id: Uuid) -> Fragment {
-    let template = match names.subscription {
-        None => "{of}.id = {id}",
-        // `hare_delivery` has no index on `id`.
-        Some(_) => {
-            "{of}.sequence = (SELECT y.sequence FROM {outbox_table} AS y WHERE y.id = {id}) AND {of}.id = {id}"
-        }
-    };
-    table_sql!(names, template, of = Fragment::text(alias), id)
 }
 
 /// The columns of a [`ListedEvent`], except for the optional payload.
@@ -375,7 +402,7 @@ mod tests {
             delivered_statement(names, &names.columns(Some("o")), &filter, 100),
             waiting_keys_statement(names, &filter),
             find_statement(names, Uuid::nil()),
-            head_statement(names, Uuid::nil()),
+            next_in_line_statement(names, &[1, 2]),
         ]
     }
 

@@ -22,6 +22,7 @@ use crate::error::Error;
 use crate::event::listed::ListedEvent;
 use crate::event::subscription::SubscriptionRef;
 use crate::event::topics::TopicFilter;
+use crate::event::waits_for::WaitsFor;
 use crate::json::JsonText;
 use crate::store::queue::backlog::{is_dead, is_pending};
 use crate::store::run::{Store, or_default, sequence};
@@ -73,7 +74,8 @@ pub(crate) struct SearchFilter {
     pub(crate) ordering_key: Option<String>,
     /// A case-insensitive substring of the topic, the ordering key or the last error.
     pub(crate) text: Option<String>,
-    /// A case-insensitive substring of the payload or the headers.
+    /// A case-insensitive substring of the payload or the headers. If it has JSON punctuation,
+    /// spaces are ignored, because pages and databases differ in where they put them.
     pub(crate) body: Option<String>,
     /// The exact name and value of a header.
     pub(crate) header: Option<(String, String)>,
@@ -143,6 +145,8 @@ pub(crate) struct SearchHit {
     pub(crate) summarised: Option<SubscriptionGroup>,
     /// Whether no subscription awaits the event, although one that has its topic never got it.
     pub(crate) lacks_subscription: bool,
+    /// Why the event is pending, if that has been looked up.
+    pub(crate) waits_for: Option<WaitsFor>,
 }
 
 impl SearchHit {
@@ -154,10 +158,10 @@ impl SearchHit {
     }
 }
 
-/// Identifies an event in one queue.
+/// An event in one queue, without its payload.
 #[derive(Debug, Clone)]
 pub(crate) struct QueuedEvent {
-    pub(crate) id: Uuid,
+    pub(crate) event: ListedEvent,
     /// The row's subscription, in a search across subscriptions.
     pub(crate) subscription: Option<SubscriptionRef>,
 }
@@ -181,22 +185,23 @@ impl Store {
                 published_at: row.try_get("", "published_at")?,
                 summarised: None,
                 lacks_subscription: false,
+                waits_for: None,
             })
         })
         .await
     }
 
-    /// Like [`search`](Self::search), but returns only the ids.
-    pub(crate) async fn search_ids(
+    /// Like [`search`](Self::search), but without payloads and headers.
+    pub(crate) async fn search_queued(
         &self,
         filter: &SearchFilter,
         scope: SearchScope,
         limit: usize,
     ) -> Result<Vec<QueuedEvent>, Error> {
-        let statement = ids_statement(&self.names, filter, scope, limit);
+        let statement = queued_statement(&self.names, filter, scope, limit);
         self.all("searching events", statement, |row| {
             Ok(QueuedEvent {
-                id: row.try_get("", "id")?,
+                event: read_listed(row)?,
                 subscription: read_subscription(row).ok(),
             })
         })
@@ -267,13 +272,13 @@ fn hits_statement(
     search_statement(names, &columns, filter, scope, limit)
 }
 
-fn ids_statement(
+fn queued_statement(
     names: &TableNames,
     filter: &SearchFilter,
     scope: SearchScope,
     limit: usize,
 ) -> Statement {
-    search_statement(names, &Fragment::text("o.id"), filter, scope, limit)
+    search_statement(names, &Fragment::text(LISTED_COLUMNS), filter, scope, limit)
 }
 
 /// Builds a query for `columns` of the last `limit` events in `scope` that match `filter`.
@@ -434,6 +439,14 @@ fn and_filter(names: &TableNames, filter: &SearchFilter) -> Fragment {
             has_error = any_contains(backend, &["d.last_error"], text),
         )
     };
+    let has_body = |text: &str| {
+        if !text.contains([':', ',', '[', '{']) {
+            return any_contains(backend, &body_columns, text);
+        }
+        let columns = body_columns.map(|column| format!("replace({column}, ' ', '')"));
+        let text = text.replace([' ', '\t', '\r', '\n'], "");
+        any_contains(backend, &columns.each_ref().map(String::as_str), &text)
+    };
     let omits_dispatched = filter.covers_subscriptions
         && filter.state == Some(State::Delivered)
         && !names.has_delivery_rows();
@@ -458,7 +471,7 @@ fn and_filter(names: &TableNames, filter: &SearchFilter) -> Fragment {
             .map(|id| any_contains(backend, &body_columns[1..], &id.to_string())),
         (filter.header.as_ref())
             .map(|(name, value)| has_header(backend, body_columns[1], name, value)),
-        body.map(|body| sql!("({any})", any = any_contains(backend, &body_columns, body))),
+        body.map(|body| sql!("({any})", any = has_body(body))),
     ];
     let and = |condition: Fragment| sql!(" AND {condition}", condition);
     Fragment::joined("", conditions.into_iter().flatten().map(and))
@@ -535,7 +548,7 @@ mod tests {
             topics: TopicFilter::of_patterns(&["shop.order.created"], &[]),
             ordering_key: Some("k".to_owned()),
             text: Some("refused".to_owned()),
-            body: Some("order 7".to_owned()),
+            body: Some(r#""order": 7"#.to_owned()),
             header: Some(("user".to_owned(), "ada".to_owned())),
             ..SearchFilter::default()
         };
@@ -550,10 +563,10 @@ mod tests {
         vec![
             hits_statement(names, &SearchFilter::default(), range, 50),
             hits_statement(names, &narrow, SearchScope::Undelivered { below: 100 }, 50),
-            ids_statement(names, &narrow, SearchScope::Undelivered { below: 100 }, 50),
+            queued_statement(names, &narrow, SearchScope::Undelivered { below: 100 }, 50),
             sequence_range_statement(names),
             hits_statement(names, &narrow, range, 50),
-            ids_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
+            queued_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
             blocked_statement(names, &[Uuid::nil()], 101),
         ]
     }
@@ -581,9 +594,9 @@ mod tests {
             };
             vec![
                 hits_statement(outbox, &filter(None), range, 50),
-                ids_statement(outbox, &delivered, range, 50),
+                queued_statement(outbox, &delivered, range, 50),
                 hits_statement(names, &delivered, range, 50),
-                ids_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
+                queued_statement(names, &dead, SearchScope::Undelivered { below: 100 }, 50),
             ]
         });
     }

@@ -72,10 +72,7 @@ impl Store {
         }
         let columns = Fragment::text(DEAD_LETTER_COLUMNS);
         let limit = self.page_limit(limit).await?;
-        let statement = page_statement(&self.names, &columns, filter, after, limit);
-        let mut page = self
-            .all("listing dead letters", statement, read_dead_letter)
-            .await?;
+        let mut page = (self.failed_page(&columns, filter, after, limit, read_dead_letter)).await?;
         if let Some(name) = self.subscription_name() {
             for letter in &mut page {
                 letter.subscription = Some(name.to_owned());
@@ -133,8 +130,32 @@ impl Store {
             return Ok(Vec::new());
         }
         let columns = Fragment::text(FAILED_EVENT_COLUMNS);
-        let statement = page_statement(&self.names, &columns, filter, after, limit);
-        self.all("listing failed events", statement, model).await
+        self.failed_page(&columns, filter, after, limit, model)
+            .await
+    }
+
+    /// Reads `columns` of the first `limit` matching events with a sequence above `after`.
+    ///
+    /// The index of dead letters is not in sequence order, so each page reads all of it. A later
+    /// page therefore first tries the rows that follow `after`.
+    async fn failed_page<T: Send + 'static>(
+        &self,
+        columns: &Fragment,
+        filter: &FailedEventFilter,
+        after: i64,
+        limit: u64,
+        read: fn(&QueryResult) -> Result<T, DbErr>,
+    ) -> Result<Vec<T>, Error> {
+        const DURING: &str = "listing failed events";
+        if after > 0 && filter.state == FailureState::DeadLettered && filter.ids.is_none() {
+            let statement = nearby_statement(&self.names, columns, filter, after, limit);
+            let page = self.all(DURING, statement, read).await?;
+            if page.len() as u64 == limit {
+                return Ok(page);
+            }
+        }
+        let statement = page_statement(&self.names, columns, filter, after, limit);
+        self.all(DURING, statement, read).await
     }
 
     /// Makes `events` due immediately if they are still in `state`, and returns how many were
@@ -303,6 +324,34 @@ pub(super) fn page_statement(
     )
 }
 
+/// Like [`page_statement`] for dead letters, but reads only the next rows of the table.
+fn nearby_statement(
+    names: &TableNames,
+    columns: &Fragment,
+    filter: &FailedEventFilter,
+    after: i64,
+    limit: u64,
+) -> Statement {
+    statement!(
+        names,
+        "SELECT {columns}{subscription} FROM {each_subscription}(\
+         \n  SELECT {all}, o.published_at{queue} FROM {table} AS o{by_primary} WHERE o.sequence > {after} ORDER BY o.sequence LIMIT {rows}\
+         \n) AS o WHERE {o_scope}{selected} ORDER BY o.sequence LIMIT {limit}",
+        columns,
+        subscription = names.subscription_columns(),
+        all = Fragment::text(DEAD_LETTER_COLUMNS),
+        queue = Fragment::text(if names.has_delivery_rows() {
+            ", o.subscription_id"
+        } else {
+            ""
+        }),
+        after,
+        rows = number(limit * 5 + 5_000),
+        selected = matches_filter(names, filter),
+        limit = number(limit),
+    )
+}
+
 /// Returns the condition that the row `o` matches `filter`. It repeats the predicates of the
 /// partial indexes, so that the planner can use those indexes.
 pub(super) fn matches_filter(names: &TableNames, filter: &FailedEventFilter) -> Fragment {
@@ -354,6 +403,7 @@ mod tests {
             remove_statement(names, &events),
             page_statement(names, &columns, &waiting, 7, 100),
             retry_statement(names, FailureState::AwaitingRetry, &events),
+            nearby_statement(names, &columns, &FailedEventFilter::default(), 7, 100),
         ]
     }
 
@@ -368,6 +418,7 @@ mod tests {
             vec![
                 page_statement(names, &columns, filter, 0, 100),
                 subscriptions_statement(names, filter),
+                nearby_statement(names, &columns, filter, 7, 100),
             ]
         });
     }

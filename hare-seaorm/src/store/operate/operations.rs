@@ -25,12 +25,14 @@
 
 use std::time::Duration;
 
+use sea_orm::prelude::DateTimeUtc;
 use sea_orm::{DbBackend, DbErr, FromQueryResult, QueryResult, Statement};
 use uuid::Uuid;
 
 use crate::error::Error;
 use crate::event::pause::TopicPause;
 use crate::store::run::{Store, model};
+use crate::store::sql::clock::time_value;
 use crate::store::sql::conventions::operation::{
     SEPARATOR, external_marker_condition, external_marker_values, name_without_id,
     parse_subscription_name, subscription_name,
@@ -62,8 +64,8 @@ pub(crate) enum Action {
     Cancel,
     /// Subscriptions are created, changed or removed.
     Subscription,
-    /// A delivered event is queued again.
-    Resend,
+    /// A delivered event is queued again. Holds the time of the previous delivery.
+    Resend(Option<DateTimeUtc>),
 }
 
 impl Action {
@@ -77,7 +79,7 @@ impl Action {
             Self::DeadLetter => "dead_letter",
             Self::Cancel => "cancel",
             Self::Subscription => "subscription",
-            Self::Resend => "resend",
+            Self::Resend(_) => "resend",
         }
     }
 }
@@ -412,11 +414,15 @@ fn record_operation_statement(
     id: Uuid,
     operation: &FinishedOperation,
 ) -> Statement {
+    let delivered_at = match operation.action {
+        Action::Resend(time) => time,
+        _ => None,
+    };
     // `ended_at` is set, so the row is never read as an active hold.
     statement!(
         names,
-        "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, events, ended_at)\
-         \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {what}, {events}, {now})",
+        "INSERT INTO hare_operation (id, outbox, action, topic, operator, reason, events, ended_at, delivered_at)\
+         \nVALUES ({id}, {outbox}, {action}, {topic}, {operator}, {what}, {events}, {now}, {delivered_at})",
         id,
         outbox,
         action = operation.action.name(),
@@ -424,6 +430,7 @@ fn record_operation_statement(
         operator = operation.operator.clone(),
         what = operation.description,
         events = number(operation.events),
+        delivered_at = time_value(names.backend, delivered_at),
     )
 }
 

@@ -30,7 +30,16 @@ const MAX_SEARCHED_SEQUENCES: usize = 10_000;
 
 const DURING: &str = "looking for outages";
 
+/// The number of pending events in which [`Store::sample_outages`] looks for an error.
+const SAMPLE_SIZE: usize = 20_000;
+
 impl Store {
+    /// Returns the outages among the first pending events of this queue.
+    pub(crate) async fn sample_outages(&self) -> Result<Vec<Outage>, Error> {
+        let all = TopicFilter::default();
+        self.find_outages(&all, Some(SAMPLE_SIZE)).await
+    }
+
     /// Returns one outage for each distinct error among the pending events of these topics, oldest
     /// first. It reads `max_scanned` events, or the whole backlog for `None`. Takes no locks.
     pub(crate) async fn find_outages(

@@ -264,7 +264,7 @@ impl Store {
         self.outbox
     }
 
-    pub(super) fn backend(&self) -> DbBackend {
+    pub(crate) fn backend(&self) -> DbBackend {
         self.names.backend
     }
 

@@ -75,7 +75,7 @@ impl Table {
             }
             Self::Operation => {
                 "id outbox action topic operator reason events began_at holds_until ended_at \
-                 ended_by"
+                 ended_by delivered_at"
             }
             Self::Attempt => "id event_id attempt failed_at relay error",
             Self::Horizon => "outbox topic deleted_until",

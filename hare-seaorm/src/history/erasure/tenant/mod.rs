@@ -54,7 +54,7 @@ use crate::store::sql::clock::Clock;
 /// An event loses its payload, headers, keys and failed attempts. Its id, topic, times and custom
 /// columns remain until a cleanup deletes it. Replays and new subscriptions skip it. A listener or
 /// pull that has yet to read it is asked to reload. The audit log of operator actions is not
-/// changed, and can name topics and schedule keys. Nor are the
+/// changed, and can name topics, ordering keys and schedule keys. Nor are the
 /// [recent errors](crate::Subscription::disable_after) of a subscription, which the log has too.
 ///
 /// Delete the tenant's rows first, because the events of those deletes contain the data again.

@@ -59,7 +59,7 @@ pub(crate) fn outage_error(last_error: &str) -> Option<&str> {
 
 /// Returns whether `last_error` was written by a send that found the receiver unavailable.
 #[cfg(feature = "dashboard")]
-pub fn is_outage(last_error: Option<&str>) -> bool {
+pub(crate) fn is_outage(last_error: Option<&str>) -> bool {
     last_error.and_then(outage_error).is_some()
 }
 
