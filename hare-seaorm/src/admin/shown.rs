@@ -147,9 +147,10 @@ impl OutboxAdmin {
     #[doc(alias = "describe", alias = "inspect", alias = "stuck")]
     pub async fn show(&self, id: Uuid) -> Result<Option<ShownEvent>, Error> {
         self.check_selected().await?;
+        self.verified(Needs::SHOW).await?;
+        let obstacles = self.obstacles().await?;
         let mut shown = self.show_in_queue(id).await?;
         if let Some(shown) = &mut shown {
-            let obstacles = self.obstacles().await?;
             self.explain(shown, &obstacles, usize::MAX).await?;
         }
         Ok(shown)
@@ -157,6 +158,9 @@ impl OutboxAdmin {
 
     /// Adds the reasons to an event from [`show_in_queue`](Self::show_in_queue). Of the
     /// subscriptions that have the event, only the `limit` most urgent get one.
+    ///
+    /// Read `obstacles` before the event. Otherwise an event that a relay queues in between would
+    /// be reported as missing.
     pub(crate) async fn explain(
         &self,
         shown: &mut ShownEvent,

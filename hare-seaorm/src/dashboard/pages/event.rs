@@ -40,6 +40,7 @@ const TRANSACTION_MARGIN: i64 = 1_000;
 
 /// Renders the event whose id is in the `event` parameter, or a `404 Not Found` page.
 pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
+    let obstacles = view.admin.obstacles().await?;
     let Some(mut shown) = view.requested_event().await? else {
         let text = match view.subscription() {
             Some(_) => {
@@ -50,7 +51,6 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         };
         return Ok(view.error_page(StatusCode::NOT_FOUND, "Event not found", text));
     };
-    let obstacles = view.admin.obstacles().await?;
     (view
         .admin
         .explain(&mut shown, &obstacles, MAX_EXPLAINED_QUEUES))
