@@ -13,6 +13,8 @@ use super::{OutboxAdmin, TopicPause, WaitsFor};
 use crate::error::Error;
 use crate::event::Status;
 use crate::event::subscription::{Start, StoredSubscription, SubscriptionSet};
+#[cfg(feature = "dashboard")]
+use crate::event::topics::TopicPattern;
 use crate::store::Store;
 use crate::store::inspect::events::NextInLine;
 use crate::store::sql::conventions::backfill::backfill_recipient;
@@ -132,20 +134,22 @@ impl Obstacles {
     /// Returns the pauses that hold a topic of `pattern` in the subscription `queue`, or in any
     /// queue for `None`.
     #[cfg(feature = "dashboard")]
-    pub(crate) fn pauses_of(&self, queue: Option<&str>, pattern: &str) -> Vec<&TopicPause> {
-        let prefix = pattern.strip_suffix('*');
+    pub(crate) fn pauses_of(
+        &self,
+        queue: Option<&str>,
+        pattern: &TopicPattern,
+    ) -> Vec<&TopicPause> {
         let holds = |pause: &&TopicPause| {
             // Two patterns overlap only if one covers the other.
-            let narrower = match prefix {
-                _ if pause.includes(pattern) => pattern.to_owned(),
-                Some(prefix) if pause.topic.starts_with(prefix) => pause.topic.clone(),
+            let shared = match TopicPattern::parse_stored(&pause.topic) {
+                Ok(paused) if paused.covers(pattern) => pattern.clone(),
+                Ok(paused) if pattern.covers(&paused) => paused,
                 _ => return false,
             };
-            let topics = crate::event::topics::stored_patterns(&[narrower]);
             let name = pause.subscription.as_deref().or(queue);
             let stored = name.and_then(|name| self.subscriptions.named(name));
             queue.is_none_or(|queue| name == Some(queue))
-                && stored.is_none_or(|stored| stored.topic_filter().overlaps(&topics))
+                && stored.is_none_or(|stored| stored.topic_filter().overlaps(&[shared]))
         };
         self.pauses.iter().filter(holds).collect()
     }

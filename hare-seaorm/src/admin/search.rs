@@ -161,8 +161,8 @@ impl OutboxAdmin {
     /// Returns up to `limit` events that match `filter` and follow its cursor, newest first.
     ///
     /// If the filter covers subscriptions and has a state, an event is listed once for each
-    /// subscription in which it has that state. Without a state, it is listed once, with its most
-    /// urgent state.
+    /// subscription in which it has that state. Without a state, it is listed once, and
+    /// [`explain_hits`](Self::explain_hits) finds its state.
     ///
     /// The page can be short if the search [timed out](SearchPage::timed_out).
     pub(crate) async fn search(
@@ -171,25 +171,32 @@ impl OutboxAdmin {
         limit: usize,
     ) -> Result<SearchPage, Error> {
         let store = self.store()?;
-        let mut page;
         if filter.covers_subscriptions && filter.state.is_some() {
             let subscriptions = store.across_subscriptions();
-            page = search_queue(&subscriptions, filter, i64::MIN, limit).await?;
+            let mut page = search_queue(&subscriptions, filter, i64::MIN, limit).await?;
             let end = page.next.map_or(i64::MIN, |cursor| cursor.sequence);
             page.merge(search_queue(&store, filter, end, limit).await?, limit);
-        } else {
-            page = search_queue(&store, filter, i64::MIN, limit).await?;
+            return Ok(page);
         }
-        if !self.is_audit_log()
-            && matches!(filter.state, None | Some(State::Pending | State::Retrying))
-        {
-            let obstacles = self.obstacles().await?;
-            if filter.covers_subscriptions && filter.state.is_none() {
-                summarise_subscriptions(&store, &obstacles, &mut page.events).await?;
-            }
-            add_reasons(&store, &obstacles, &mut page.events).await?;
+        search_queue(&store, filter, i64::MIN, limit).await
+    }
+
+    /// Adds to the `hits` of `filter` why they are pending. An event that is listed once for all
+    /// subscriptions first gets its most urgent state.
+    pub(crate) async fn explain_hits(
+        &self,
+        obstacles: &Obstacles,
+        filter: &SearchFilter,
+        hits: &mut [SearchHit],
+    ) -> Result<(), Error> {
+        if self.is_audit_log() {
+            return Ok(());
         }
-        Ok(page)
+        let store = self.store()?;
+        if filter.covers_subscriptions && filter.state.is_none() {
+            summarise_subscriptions(&store, obstacles, hits).await?;
+        }
+        add_reasons(&store, obstacles, hits).await
     }
 
     /// Returns the event with this sequence and the reason why it waits, if it is pending.

@@ -73,14 +73,14 @@ pub(crate) fn explain_wait(
             disabled.reason.as_str(),
             quote(subscription.unwrap_or_default())
         ),
-        WaitsFor::Subscription {
-            is_switching_back: true,
-        } => "switching back to direct relays; if \
-            that was interrupted, run `hare-outbox subscriptions switch-back` again"
-            .to_owned(),
+        WaitsFor::Subscription { is_switching_back } if *is_switching_back => {
+            "switching back to direct relays; if that was interrupted, run \
+             `hare-outbox subscriptions switch-back` again"
+                .to_owned()
+        }
         WaitsFor::Subscription { .. } => {
-            "subscription changing; a relay that serves it must first \
-            queue or discard earlier events"
+            "subscription changing; a relay that serves it must first queue or discard earlier \
+             events"
                 .to_owned()
         }
         WaitsFor::Relay if subscription.is_some() => {

@@ -11,6 +11,7 @@ use super::event_cancellation;
 use super::events::event_row;
 use super::filters::{HEADER, TRANSACTION, header_filter};
 use super::{event_cause, event_resend, event_subscriptions, event_timeline};
+use crate::admin::obstacles::Obstacles;
 use crate::admin::search::MAX_EXPLAINED_QUEUES;
 use crate::admin::{ShownEvent, Stage, WaitsFor};
 use crate::dashboard::format::{pluralize, preview, truncated};
@@ -51,13 +52,13 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         };
         return Ok(view.error_page(StatusCode::NOT_FOUND, "Event not found", text));
     };
-    (view
-        .admin
-        .explain(&mut shown, &obstacles, MAX_EXPLAINED_QUEUES))
-    .await?;
+    view.admin
+        .explain(&mut shown, &obstacles, MAX_EXPLAINED_QUEUES)
+        .await?;
     let event = &shown.event;
     let now = Utc::now();
-    let (same_key_events, is_key_undelivered) = same_key_section(view, event, now).await?;
+    let (same_key_events, is_key_undelivered) =
+        same_key_section(view, &obstacles, event, now).await?;
     let cause = event_cause::section(view, event).await;
     let transaction = transaction_section(view, event).await?;
     let schedule = event_cancellation::section(view, &shown).await?;
@@ -77,7 +78,7 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         // `data-live` makes the page refresh itself, for as long as a status on it can change.
         div id="event" data-live[is_undelivered] {
             div.title { h1 { (event.topic) } (heading_chip(&shown)) }
-            (status_section(view, "Delivery status", &shown, now))
+            (own_status(view, &shown, now))
             @for status in statuses { (status) }
             (schedule)
             (event_resend::button(view, &shown))
@@ -118,6 +119,7 @@ fn heading_chip(shown: &ShownEvent) -> Html {
 /// them. Renders nothing if it has no ordering key. Also returns whether any is undelivered.
 async fn same_key_section(
     view: &View<'_>,
+    obstacles: &Obstacles,
     event: &outbox::Model,
     now: DateTimeUtc,
 ) -> Result<(Html, bool), Error> {
@@ -136,6 +138,9 @@ async fn same_key_section(
         filter.after = Some(Cursor::below(event.sequence.saturating_add(1)));
         page = view.admin.search(&filter, MAX_SAME_KEY_EVENTS).await?;
     }
+    view.admin
+        .explain_hits(obstacles, &filter, &mut page.events)
+        .await?;
     let key_link = view.events_link([("key", key.as_str())]);
     let section = html! {
         section {
@@ -184,32 +189,32 @@ async fn subscription_statuses(
     subscriptions: &SubscriptionSet,
     now: DateTimeUtc,
 ) -> Result<Vec<Html>, Error> {
-    let mut states = event_subscriptions::by_urgency(shown);
-    states.retain(|state| state.waits_for.is_some());
-    states.truncate(MAX_EXPLAINED_SUBSCRIPTIONS);
+    let states = event_subscriptions::by_urgency(shown).into_iter();
+    let waiting = states.filter_map(|state| Some((state, state.waits_for.as_ref()?)));
     let mut sections = Vec::new();
-    for state in states {
+    for (state, waits_for) in Vec::from_iter(waiting.take(MAX_EXPLAINED_SUBSCRIPTIONS)) {
         let Some(stored) = subscriptions.named(&state.subscription) else {
             continue;
         };
         let view = view.in_subscription(stored.reference());
-        // Only a dead letter needs more of its row than the state has.
-        let mut row = match state.status {
-            Status::DeadLettered => view.admin.show_in_queue(shown.event.id).await?,
-            _ => None,
-        }
-        .unwrap_or_else(|| shown.clone());
-        (row.event.attempts, row.event.last_error) = (state.attempts, state.last_error.clone());
-        row.waits_for.clone_from(&state.waits_for);
+        let event = UndeliveredEvent {
+            id: shown.event.id,
+            attempts: state.attempts,
+            last_error: state.last_error.as_deref(),
+            shows_error: true,
+            waits_for,
+        };
+        let is_skipped = state.status == Status::DeadLettered
+            && (view.admin.show_in_queue(event.id).await?).is_some_and(|row| is_skipped(&row));
         let heading = format!("Delivery status in {}", stored.name);
-        sections.push(status_section(&view, &heading, &row, now));
+        sections.push(status_section(&view, &heading, &event, is_skipped, now));
     }
     Ok(sections)
 }
 
-/// Renders why the event has not been delivered. Renders nothing for a delivered event, and for an
-/// event in an audit log table.
-fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateTimeUtc) -> Html {
+/// Renders the [`status_section`] of the selected queue. Renders nothing for a delivered event, and
+/// for an event in an audit log table.
+fn own_status(view: &View<'_>, shown: &ShownEvent, now: DateTimeUtc) -> Html {
     let Some(waits_for) = &shown.waits_for else {
         return Html::default();
     };
@@ -220,20 +225,36 @@ fn status_section(view: &View<'_>, heading: &str, shown: &ShownEvent, now: DateT
         shows_error: true,
         waits_for,
     };
+    status_section(view, "Delivery status", &event, is_skipped(shown), now)
+}
+
+/// Returns whether the event is a dead letter that does not block its ordering key.
+fn is_skipped(shown: &ShownEvent) -> bool {
+    shown.status == Status::DeadLettered && shown.event.releases_key
+}
+
+/// Renders why `event` has not been delivered.
+fn status_section(
+    view: &View<'_>,
+    heading: &str,
+    event: &UndeliveredEvent<'_>,
+    is_skipped: bool,
+    now: DateTimeUtc,
+) -> Html {
     let is_stuck = matches!(
-        waits_for,
+        event.waits_for,
         WaitsFor::Decision | WaitsFor::Earlier { .. } | WaitsFor::Receiver { .. }
     );
     html! {
         section.why.bad[is_stuck] {
             h2 { (heading) }
-            @if shown.status == Status::DeadLettered && shown.event.releases_key {
+            @if is_skipped {
                 p {
                     "This dead letter does not block its ordering key, so a retry may deliver it \
                      out of order."
                 }
             }
-            (explain_status(view, &event, now))
+            (explain_status(view, event, now))
         }
     }
 }

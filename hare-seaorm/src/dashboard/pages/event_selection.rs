@@ -57,7 +57,7 @@ impl EventSelection {
             Some("dead_letter") => BulkAction::DeadLetter,
             _ => BulkAction::Retry,
         };
-        let mut filter = parse_filter(view)?;
+        let filter = parse_filter(view)?;
         let state = match filter.state {
             Some(State::Dead) if action != BulkAction::DeadLetter => State::Dead,
             Some(State::Retrying) if action != BulkAction::Delete => State::Retrying,
@@ -67,26 +67,45 @@ impl EventSelection {
                 return Err(ConfigError::new(problem).into());
             }
         };
-        let rows = view
-            .params
-            .get_all(ROW)
-            .into_iter()
-            .flat_map(str::split_whitespace);
-        let mut rows: HashSet<&str> = rows.collect();
-        match (
-            view.params.get(SELECT),
-            view.params.get("event"),
-            rows.len(),
-        ) {
-            (None, None, 0) | (Some(SELECT_ROWS), None, 1..=MAX_EVENTS_PER_ACTION) => {}
+        let rows = view.params.get_all(ROW).into_iter();
+        let rows: HashSet<&str> = rows.flat_map(str::split_whitespace).collect();
+        let (select, event) = (view.params.get(SELECT), view.params.get("event"));
+        // An error can change while a confirmation is open, so no filter applies to named events.
+        // Their ids bound the result.
+        let find = async |state, ids, covers_subscriptions| {
+            let filter = SearchFilter {
+                state: Some(state),
+                ids: Some(ids),
+                covers_subscriptions,
+                ..SearchFilter::default()
+            };
+            view.admin.failed_events(&filter, usize::MAX).await
+        };
+        let mut events = match (select, event, rows.len()) {
+            // The extra event shows that more match than one action can handle.
+            (None, None, 0) => {
+                view.admin
+                    .failed_events(&filter, MAX_EVENTS_PER_ACTION + 1)
+                    .await?
+            }
             (None, Some(id), 0) => {
                 // The event may only have met an outage, which does not count as retrying.
-                filter.state = filter
-                    .state
-                    .filter(|_| state == State::Dead)
-                    .or(Some(State::Pending));
-                filter.covers_subscriptions = false;
-                rows.insert(id);
+                let state = match state {
+                    State::Retrying => State::Pending,
+                    state => state,
+                };
+                find(state, vec![parse_id(id)?], false).await?
+            }
+            (Some(SELECT_ROWS), None, 1..=MAX_EVENTS_PER_ACTION) => {
+                let ids = rows
+                    .iter()
+                    .map(|row| parse_id(row))
+                    .collect::<Result<_, _>>()?;
+                let mut events = find(state, ids, view.covers_subscriptions()).await?;
+                // The ids also match their rows in unselected subscriptions.
+                events
+                    .retain(|it| rows.contains(&*row_value(it.event.id, it.subscription.as_ref())));
+                events
             }
             _ => {
                 let problem = format!(
@@ -95,35 +114,13 @@ impl EventSelection {
                 );
                 return Err(ConfigError::new(problem).into());
             }
-        }
-        let is_named = !rows.is_empty();
-        // The extra event shows that more match than one action can handle.
-        let mut limit = MAX_EVENTS_PER_ACTION + 1;
-        if is_named {
-            // An error can change while the confirmation is open, so the filters no longer apply.
-            filter = SearchFilter {
-                state: filter.state,
-                covers_subscriptions: filter.covers_subscriptions,
-                ..SearchFilter::default()
-            };
-            // The ids bound the result, which also has their rows in unselected subscriptions.
-            limit = usize::MAX;
-            filter.ids = Some(
-                rows.iter()
-                    .map(|row| parse_id(row))
-                    .collect::<Result<_, _>>()?,
-            );
-        }
-        let mut events = view.admin.failed_events(&filter, limit).await?;
-        if view.params.get(SELECT).is_some() {
-            events.retain(|it| rows.contains(&*row_value(it.event.id, it.subscription.as_ref())));
-        }
+        };
         let is_truncated = events.len() > MAX_EVENTS_PER_ACTION;
         events.truncate(MAX_EVENTS_PER_ACTION);
         Ok(Self {
             action,
             state,
-            is_named,
+            is_named: select.is_some() || event.is_some(),
             events,
             is_truncated,
         })

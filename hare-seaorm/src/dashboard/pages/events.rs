@@ -57,7 +57,11 @@ pub(super) async fn page(view: &View<'_>) -> Result<Reply, Error> {
         subscription_id: view.params.get_parsed(BELOW_SUBSCRIPTION).unwrap_or(0),
     });
     let is_first_page = filter.after.is_none();
-    let results = admin.search(&filter, PAGE_SIZE).await?;
+    let mut results = admin.search(&filter, PAGE_SIZE).await?;
+    if !matches!(filter.state, Some(State::Dead | State::Delivered)) {
+        let obstacles = admin.obstacles().await?;
+        (admin.explain_hits(&obstacles, &filter, &mut results.events)).await?;
+    }
     // The counts are by topic, so they do not apply to other filters.
     let is_counted = |(name, _)| matches!(name, "state" | "topic" | EXACT_TOPIC);
     let counts = match !admin.is_audit_log() && filter_params(view).all(is_counted) {

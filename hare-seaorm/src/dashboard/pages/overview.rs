@@ -21,6 +21,7 @@ use crate::dashboard::subscription_stats::SubscriptionStats;
 use crate::dashboard::view::{Reply, Scope, Tab, View};
 use crate::dashboard::widgets::{alert_list, link_button};
 use crate::error::Error;
+use crate::event::topics::TopicPattern;
 use crate::logs::redaction::redact;
 use crate::store::inspect::statistics::{ErrorGroup, MAX_COUNTED_EVENTS, MAX_SCANNED_EVENTS};
 use crate::store::sql::conventions::last_error::is_outage;
@@ -107,7 +108,8 @@ async fn alerts_section(
                     it.due_since
                         .is_some_and(|since| since + OVERDUE_AFTER <= stats.now)
                 })
-                .all(|it| !obstacles.pauses_of(Some(name), &it.topic).is_empty())
+                .map(|it| TopicPattern::Name(it.topic.clone()))
+                .all(|topic| !obstacles.pauses_of(Some(name), &topic).is_empty())
     };
     let alerts = html! {
         @if let Some(all) = subscriptions {

@@ -11,6 +11,7 @@ use super::filters::EXACT_TOPIC;
 use super::topics::recent_topics;
 use super::{cancel_button, confirmation_form};
 use crate::admin::TopicPause;
+use crate::admin::obstacles::Obstacles;
 use crate::dashboard::params::quote_if_needed;
 use crate::dashboard::submission::Outcome;
 use crate::dashboard::view::{Reply, View};
@@ -116,8 +117,7 @@ pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
         let not_paused = || view.error_page(StatusCode::NOT_FOUND, "Topic not paused", text);
         return Ok(inherited_pause_page(view, &obstacles.pauses, topic).unwrap_or_else(not_paused));
     };
-    let other = obstacles
-        .pauses_of(queue, topic)
+    let other = overlapping_pauses(view, &obstacles, topic)
         .into_iter()
         .find(|it| !is_requested(it));
     let body = html! {
@@ -140,6 +140,17 @@ pub(super) async fn confirm_resume(view: &View<'_>) -> Result<Reply, Error> {
     };
     let heading = format!("Resume {}?", quote_if_needed(topic));
     Ok(view.dialog("Resume a topic", &heading, body))
+}
+
+/// Returns the pauses that hold a topic of `pattern` in the selected scope.
+fn overlapping_pauses<'a>(
+    view: &View<'_>,
+    obstacles: &'a Obstacles,
+    pattern: &str,
+) -> Vec<&'a TopicPause> {
+    let queue = view.subscription().map(|selected| &*selected.name);
+    let pattern = TopicPattern::parse_stored(pattern).ok();
+    pattern.map_or_default(|pattern| obstacles.pauses_of(queue, &pattern))
 }
 
 /// Returns an error page if the selected subscription inherits a pause of `topic`.
@@ -208,8 +219,8 @@ pub(super) async fn resume_topic(view: &View<'_>) -> Result<Outcome, Error> {
     if !was_paused && let Some(error_page) = inherited_pause_page(view, &obstacles.pauses, topic) {
         return Ok(Outcome::Refused(error_page));
     }
-    let queue = view.subscription().map(|selected| &*selected.name);
-    Ok(Outcome::Done(match obstacles.pauses_of(queue, topic)[..] {
+    let others = overlapping_pauses(view, &obstacles, topic);
+    Ok(Outcome::Done(match others[..] {
         [] => format!("resume-{}", u8::from(was_paused)),
         _ => format!("still_paused-{}", u8::from(was_paused)),
     }))

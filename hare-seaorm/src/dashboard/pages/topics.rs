@@ -17,6 +17,7 @@ use crate::dashboard::stats::OutboxStats;
 use crate::dashboard::view::{Reply, Tab, View};
 use crate::dashboard::widgets::{alert_list, link_button};
 use crate::error::Error;
+use crate::event::topics::TopicPattern;
 use crate::store::check::survey::Survey;
 use crate::store::inspect::statistics::{MAX_SCANNED_EVENTS, UndeliveredCounts};
 
@@ -247,8 +248,7 @@ fn topic_cell(view: &View<'_>, topic: &str) -> Html {
 /// scope, and with the button that pauses it there unless one of them covers all of that.
 fn pause_cell(view: &View<'_>, queue: Option<&str>, topic: &str, obstacles: &Obstacles) -> Html {
     let scope = queue.or(view.subscription().map(|selected| &*selected.name));
-    let mut pauses = obstacles.pauses_of(scope, topic);
-    pauses.retain(|pause| pause.includes(topic));
+    let pauses = obstacles.pauses_of(scope, &TopicPattern::Name(topic.to_owned()));
     let whole = pauses
         .iter()
         .find(|it| it.subscription.is_none() || scope.is_some());
